@@ -1,6 +1,10 @@
 # Reads the variables of a node, and defines the functions that the other scripts share. start.sh and container.sh
 # source it first.
 
+say() {
+    printf '%s: %s\n' "${0##*/}" "$*" >&2
+}
+
 # give_up MESSAGE
 give_up() {
     printf '%s: %s\n' "$0" "$1" >&2

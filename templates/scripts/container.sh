@@ -8,24 +8,22 @@ set -u
 # A copy of the rendered files, because the mounted ones change with the next rendering.
 cachewright_dir=/tmp/cachewright
 
-say() {
-    printf 'container.sh: %s\n' "$*" >&2
-}
-
 case ${1-}:$# in
     run:2)
         trap 'exit 0' TERM INT
-        [ -d "$2" ] || { say "$2 is missing: the container must keep its rendered name, without a prefix or suffix" && exit 1; }
+        [ -d "$2" ] || { echo "$2 is missing: the container must keep its rendered name, without a prefix or suffix" >&2 && exit 1; }
         rm -rf "$cachewright_dir" && mkdir "$cachewright_dir" && cp "$2"/* "${0%/*}"/*.sh "$cachewright_dir/" || exit
         [ -z "${CACHEWRIGHT_NAMESPACE-}" ] || sh "$cachewright_dir/container-namespace.sh" || exit
         ;;
     ready:1 | alive:1) ;;
-    *) say 'usage: container.sh run DIRECTORY | ready | alive' && exit 2 ;;
+    *) echo 'usage: container.sh run DIRECTORY | ready | alive' >&2 && exit 2 ;;
 esac
 . "$cachewright_dir/common.sh"
 . "$here/container.vars"
 : "${program:?}" "${client:?}" "${port:?}" "${tls_options=}" "${container_parts:?}" # the options are a list, for the client
 : "${login=}" "${login_secret=}" # the user, if it is not the default one, and where its password is
+
+uses_copies=yes # see copy_client_files
 
 # ask HOST PORT COMMAND...: prints the response of a node of this deployment.
 ask() (
@@ -33,6 +31,7 @@ ask() (
     shift 2
     unset -v REDISCLI_AUTH
     [ -z "$login_secret" ] || { secret "$login_secret" && export REDISCLI_AUTH="${value?}"; }
+    [ -z "$uses_copies" ] || [ ! -d "$here/tls" ] || tls_options=$(printf '%s\n' "$tls_options" | sed "s|^/|$here/tls/|")
     set -f
     # shellcheck disable=SC2086 # one option per line
     timeout "${reply_seconds:-5}" "$client" -h "$host" -p "$to_port" ${login:+--user} $login $tls_options "$@" </dev/null 2>&1 | tr -d '\r'
@@ -58,9 +57,19 @@ start() (
 # A node with peers has parts that replace these steps.
 prepare() { start || exit; }
 launch() { exec "$program" "$working"; }
-# This shell stays, to reap what the probes leave behind. A signal ends the first wait.
-serve() { trap 'kill "$!"' TERM INT; launch & wait "$!" || wait "$!"; }
 check_role() { :; }
+
+# This shell stays, to reap what the probes leave behind. A signal ends the first wait. SIGHUP restarts the server.
+serve() {
+    trap 'trap "" HUP; is_due=""; kill "$!"' TERM INT
+    trap 'is_due=yes; kill "$!"' HUP
+    is_due=yes
+    while [ -n "$is_due" ]; do
+        is_due=''
+        launch &
+        wait "$!" || wait "$!"
+    done
+}
 
 ready() {
     info=$(own INFO)
@@ -78,4 +87,7 @@ alive() {
 
 # shellcheck disable=SC2086 # a list of names
 load $container_parts
-if [ "$1" = run ]; then prepare; serve; else "$1"; fi
+[ "$1" = run ] || { "$1"; exit; }
+prepare
+with_part certificates watch_certificates &
+serve

@@ -66,6 +66,34 @@ refuse_loss() {
     fi
 }
 
+# has_last_write OPTION...: whether the server at `host` and `port` had all writes of this one when it was promoted.
+has_last_write() {
+    read -r id offset <"$work/.last-write"
+    call "$@" INFO replication </dev/null 2>&1 | tr -d '\r' | awk -F : -v id="$id" -v offset="$offset" '
+        !($1 in info) { info[$1] = $2 }
+        END { if (id == "" || info["master_replid2"] != id || info["second_repl_offset"] + 0 <= offset + 0) exit 3 }
+    '
+}
+
+# This server has stopped as the primary, and another one has replaced it. The next sync overwrites its files, which may
+# have the only copy of its last writes. Hard links keep them, and need no space yet.
+keep_unreplicated_data() {
+    [ -e "$work/.last-write" ] && [ -z "$only_check" ] && has_saved_data || return 0
+    query_peers "$peers"
+    has_peers leading || has_peers idle || return 0
+    successor=${matching%%,*}
+    host=${successor%:*} port=${successor##*:}
+    ! with_login has_last_write || return 0
+    kept=$(mktemp -d "$data/old.XXXXXX") || cannot_write
+    for path in "$rdb" "$aof"; do
+        [ ! -e "$path" ] || cp -Rl "$path" "$kept/" 2>/dev/null || cp -R "$path" "$kept/" || { rm -rf "$kept" && cannot_write; }
+    done
+    say "$successor has replaced this primary, and may lack its last writes: the data of this server is set aside in $kept"
+    # `cachewright drift` only sees what the server reports. Redis 6.0 lacks this setting.
+    case ${version?} in 6.0*) return 0 ;; esac
+    replace_setting proc-title-template "\"{title} {listen-addr} {server-mode} set-aside=${kept##*/}\""
+}
+
 # Prints the replication offset in the header of the snapshot, if it has one. A number there is text after its length, or
 # 1, 2 or 4 bytes after 192, 193 or 194 (rdbEncodeInteger in rdb.c).
 snapshot_offset() {

@@ -1,5 +1,5 @@
 # Prepares a server for its stop. A primary hands its role over to a replica, without losing a write. container.sh and
-# stop.sh share this. Each of them defines `say`, `ask`, `own`, and the server's `own_host` and `port`.
+# stop.sh share this. It needs `ask`, `own`, and the server's `own_host` and `port`: see host-client.sh.
 
 : "${peers?}" # see peers.sh
 # How long a primary tries to hand over.
@@ -95,7 +95,7 @@ find_successor() {
     return 1
 }
 
-# Neither Sentinel nor a stopping primary chooses this server from now on.
+# Neither Sentinel nor a stopping primary chooses this server from now on. `set_priority` undoes it at the next start.
 refuse_promotion() {
     own CONFIG SET replica-priority 0 >/dev/null
 }
@@ -108,5 +108,11 @@ step_down() {
         hand_over
     fi
     # Also on a replica, which may still be promoted.
-    [ -z "$peers" ] || pause_writes || say 'stopping although a replica may lack the last writes'
+    [ -n "$peers" ] || return 0
+    pause_writes || say 'stopping although a replica may lack the last writes'
+    state=$(own INFO replication)
+    has "$state" '^role:master' || return 0
+    has "$state" 'state=online' || say 'stopping with writes that no replica has'
+    # See keep_unreplicated_data in crashes.sh.
+    echo "$(field "$state" master_replid) $(field "$state" master_repl_offset)" >"$work/.last-write"
 }

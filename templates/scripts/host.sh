@@ -7,7 +7,6 @@
 : "${server?}" "${version?}"               # the program of the unit, and the oldest version that it may have
 : "${required_dirs?}" "${required_files?}" # lists of what systemd does not create
 : "${notifies?}" "${logs_to_device?}"      # what the configuration asks of systemd
-: "${certificates?}"                       # a list of RECORD PATH: see record_certificates
 next_start=$work/.next-start
 
 # Finds a saved option, the program for checksums, and the secrets file.
@@ -169,21 +168,6 @@ install_copies() {
     mkdir -p "$work" 2>/dev/null || cannot_write
     put users.before "$users.before"
     put "$file.before" "$working.before"
-}
-
-# A server does not show which CAs it has loaded. With these copies, `cachewright apply` finds out when the files
-# have changed. Without them, it only makes the server load the files once more.
-record_certificates() {
-    [ -z "$certificates" ] || [ -z "$(with_part data-dir running_server)" ] || return 0
-    rm -f "$work"/.loaded-*
-    for_each "$certificates" record_certificate 2>/dev/null || true
-}
-
-# record_certificate 'RECORD PATH'. The file may also hold the key. In a directory, OpenSSL only reads hashed names.
-record_certificate() {
-    for source in "${1#* }" "${1#* }"/*.[0-9]; do
-        [ ! -f "$source" ] || command awk '/^-----BEGIN (TRUSTED )?CERTIFICATE/, /^-----END (TRUSTED )?CERTIFICATE/' "$source"
-    done >>"$work/${1%% *}"
 }
 
 finish_check() {

@@ -90,21 +90,30 @@ unescaped() {
     '
 }
 
+# with_tls FUNCTION ARGUMENT...: runs it with the TLS options of the client, before the arguments.
+with_tls() {
+    callee=$1
+    shift
+    for pair in cacert:tls-ca-cert-file cacertdir:tls-ca-cert-dir cert:tls-cert-file key:tls-key-file; do
+        # As a client, the server prefers tls-client-cert-file and tls-client-key-file.
+        path=$(setting "tls-client-${pair#*:tls-}" "$(setting "${pair#*:}" '' "$next")" "$next")
+        [ -z "$path" ] || set -- "--${pair%:*}" "$path" "$@"
+    done
+    key_setting=tls-client-key-file
+    [ -n "$(setting $key_setting '' "$next")" ] || key_setting=tls-key-file
+    key_password=$(setting $key_setting-pass '' "$next" | unescaped)
+    key_password=${key_password%x}
+    "$callee" --tls "$@"
+}
+
+needs_tls() {
+    [ "$(setting tls-replication no "$next")" = yes ] || [ "$(setting port 6379 "$next")" = 0 ]
+}
+
 # with_login FUNCTION: runs it with the options of the client, so that it can `call` the other nodes.
 with_login() {
     key_password=''
-    if [ "$(setting tls-replication no "$next")" = yes ]; then
-        set -- "$@" --tls
-        for pair in cacert:tls-ca-cert-file cacertdir:tls-ca-cert-dir cert:tls-cert-file key:tls-key-file; do
-            # As a client, the server prefers tls-client-cert-file and tls-client-key-file.
-            path=$(setting "tls-client-${pair#*:tls-}" "$(setting "${pair#*:}" '' "$next")" "$next")
-            [ -z "$path" ] || set -- "$@" "--${pair%:*}" "$path"
-        done
-        key_setting=tls-client-key-file
-        [ -n "$(setting $key_setting '' "$next")" ] || key_setting=tls-key-file
-        key_password=$(setting $key_setting-pass '' "$next" | unescaped)
-        key_password=${key_password%x}
-    fi
+    ! needs_tls || set -- with_tls "$@"
     login=$(setting masteruser "$(setting primaryuser '' "$next")" "$next")
     [ -z "$login" ] || set -- "$@" --user "$login"
     # Not passed to `setting` as a default, because it would show in the arguments of awk.
@@ -173,4 +182,9 @@ find_primary() {
         answers=$known$newline$(printf '%s\n' "$answers" | grep '^leading')
     fi
     has_peers leading || { ! has_peers following && ! may_have_unseen_keys && has_peers idle; }
+}
+
+# The `replica-priority` of the spec, or the one that `cachewright apply` has chosen for a migration.
+declared_priority() {
+    command cat "$here/$file" "$here/$file.migration" 2>/dev/null | setting replica-priority 100 -
 }

@@ -121,11 +121,15 @@ follow() {
     replace_setting replicaof "$1"
 }
 
-# stop.sh sets `replica-priority` to 0, and a change of roles saves that. The server could never be promoted again.
-restore_priority() {
-    has_content "$work/.priority" && ! is_new "$file" || return 0
-    IFS= read -r priority <"$work/.priority"
-    [ "$(setting replica-priority '' "$next")" != 0 ] || replace_setting replica-priority "$priority"
+# A stop and hold.sh set `replica-priority` to 0, and the working file may still have that.
+set_priority() {
+    [ "$kind" = watched ] || [ "$kind" = cluster ] && [ -z "$only_check" ] || return 0
+    priority=$(setting replica-priority 100 "$next")
+    if has_part hold && [ -n "$role" ] && can_hold; then
+        [ "$priority" = 0 ] || replace_setting replica-priority 0
+    elif [ "$priority" = 0 ] && [ "$(declared_priority)" != 0 ]; then
+        replace_setting replica-priority "$(declared_priority)"
+    fi
 }
 
 # Whether all replicas follow a running primary. They may have its address where the spec has its name.

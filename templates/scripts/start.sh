@@ -7,6 +7,9 @@
 #     --check                                only checks everything that a start needs
 #     --renew                                drops what the server has saved in the file; without PROGRAM, at the next start
 #   start.sh --starting | --stopped STATUS   notes that the server is about to run, or how it has ended
+#   start.sh --release [PID]                 once the server runs: lets Sentinel promote it as soon as it has synced.
+#                                            With PROGRAM or CACHEWRIGHT_HOLD=yes, a replica is held back until then
+#   start.sh --reload                        makes the running server load its certificate files, if they work
 #   start.sh --accept-data-loss              lets a primary start once, even if it or its replicas then lose keys
 #
 # Exit codes: 0 prepared · 1 not prepared, and the working files are as they were; one line says why · 2 wrong usage
@@ -81,8 +84,8 @@ install() {
     # Without the stamp, old users do not come back if the spec has users again.
     [ -n "$users" ] || rm -f "$work/users.acl.stamp"
     with_part roles remove_predecessor
-    with_part host record_certificates
-    rm -f "$work/.next-start" "$work/.accept-data-loss" "$work/.needs-failover" "$work/.priority"
+    [ -n "$(with_part certificates with_part data-dir running_server)" ] || with_part certificates record_certificates
+    rm -f "$work/.next-start" "$work/.accept-data-loss" "$work/.needs-failover" "$work/.last-write"
 }
 
 prepare() {
@@ -106,18 +109,21 @@ prepare() {
     [ -z "$users" ] || make_users_file
     if [ "$kind" = sentinel ]; then make_sentinel_file; else make_server_file; fi
     with_part data-files plan_data_files
-    with_part roles restore_priority
     with_part roles consider_peers
     with_part cluster consider_shard
+    with_part crashes keep_unreplicated_data
+    with_part roles set_priority
     with_part host check_destinations
     with_part sentinel-login introduce_login
     if [ -z "$only_check" ]; then install; else with_part host finish_check; fi
 }
 
-option='' only_check=''
+option='' only_check='' program=''
 case ${1-} in
     --starting) with_part crashes note_start; exit ;;
     --stopped) with_part crashes note_stop "${2-}"; exit ;;
+    --release) with_part hold release_in_background "${2-}"; exit ;;
+    --reload) with_part certificates reload_on_host; exit ;;
     --accept-data-loss) with_part crashes note_accepted_loss; exit ;;
     --check | --renew) option=$1 && shift ;;
     -*) printf '%s: unknown option %s; see %s --help\n' "$0" "$1" "$0" >&2; exit 2 ;;
@@ -129,4 +135,5 @@ program=${1-}
 [ -z "$only_check" ] && [ $# -gt 0 ] || exit 0
 shift
 [ "$kind" != sentinel ] || set -- --sentinel "$@"
+with_part hold release_in_background $$
 exec "$program" "$working" "$@"

@@ -1,5 +1,8 @@
 //! Test hosts: Docker containers that run Debian with systemd and sshd, on a network without a route to the outside.
 //! They see the test servers at the same path as the tests.
+//!
+//! They are ordinary in the ways that have broken fleets. Each has a DNS name, and resolves its own to 127.0.1.1. Other
+//! names are slow to resolve. The umask is 027, and `LANG` names a locale that is missing.
 
 use std::io::Write as _;
 use std::ops::Range;
@@ -16,9 +19,15 @@ use cachewright_test_servers::tools::{run_successfully, tool_path};
 use cachewright_test_servers::wait::until;
 use tempfile::TempDir;
 
+use super::dns::{DOMAIN, DnsServer};
+
 /// The first command of a host. Docker mounts the cgroups read-only, but systemd needs to create its own.
 const BOOT: &str = "for user in redis valkey memcache; do useradd --system --user-group $user; done
     useradd --create-home ops && echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops && systemctl disable memcached
+    printf %s \"$RESOLV_CONF\" >/etc/resolv.conf
+    printf '127.0.0.1 localhost\\n127.0.1.1 %s %s\\n' $DNS_NAME ${DNS_NAME%%.*} >/etc/hosts
+    echo 'session optional pam_umask.so umask=0027' >>/etc/pam.d/common-session
+    echo LANG=xx_YY.UTF-8 | tee /etc/locale.conf >/etc/default/locale
     umount -R /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup && exec /lib/systemd/systemd";
 
 /// The options of `docker run` for a container in which systemd is the init process.
@@ -46,6 +55,7 @@ const LOGS: [(&str, &str); 2] = [
 /// Running hosts, with ssh access from this machine. Dropping it removes their containers and network.
 pub(crate) struct TestHosts {
     network: String,
+    dns: DnsServer,
     /// Has a key and a configuration for ssh.
     dir: TempDir,
     pub(crate) hosts: Vec<TestHost>,
@@ -53,7 +63,7 @@ pub(crate) struct TestHosts {
 
 pub(crate) struct TestHost {
     container: String,
-    /// `h1`, `h2` and so on. Only the other hosts can resolve it.
+    /// `h1`, `h2` and so on.
     pub(crate) name: String,
     pub(crate) address: String,
 }
@@ -86,9 +96,15 @@ impl TestHosts {
     /// /var/lib and /var/log.
     fn boot(count: usize, tool: &str, var_mounts: [&str; 2]) -> Self {
         let network = format!("cachewright-{}-{}", std::process::id(), fastrand::u32(..));
-        docker(&["network", "create", "--internal", &network]);
+        let prefix = create_network(&network);
+        let address = |number: usize| format!("{prefix}.{}", 10 + number);
+        let records =
+            (1..=count).map(|number| (format!("h{number}.{DOMAIN}"), address(number).parse().unwrap()));
+        // This machine has the first address of the network.
+        let dns = DnsServer::start(&format!("{prefix}.1"), records.collect());
         // From here on, dropping `test_hosts` cleans up after a panic.
-        let mut test_hosts = TestHosts { network, dir: TempDir::new().unwrap(), hosts: Vec::new() };
+        let mut test_hosts = TestHosts { network, dns, dir: TempDir::new().unwrap(), hosts: Vec::new() };
+        test_hosts.dns.use_in_this_thread(test_hosts.dir.path());
         let image = image(tool);
         let servers = repo_path(".servers").canonicalize().unwrap();
         let servers_mount = format!("--volume={0}:{0}:ro", servers.display());
@@ -96,7 +112,7 @@ impl TestHosts {
         let usr_mount = format!("--volume={}:/usr:ro", tool_path(&format!("{tool}/usr")).display());
         let mounts = [&servers_mount, &usr_mount, "--tmpfs=/tmp:exec", var_mounts[0], var_mounts[1]];
         for number in 1..=count {
-            let host = TestHost::start(format!("h{number}"), &test_hosts.network, &image, &mounts);
+            let host = TestHost::start(format!("h{number}"), address(number), &test_hosts, &image, &mounts);
             test_hosts.hosts.push(host);
         }
         test_hosts.set_up_ssh();
@@ -131,8 +147,12 @@ impl TestHosts {
     pub(crate) fn without_address(&self, host: &TestHost, action: impl FnOnce()) {
         docker(&["network", "disconnect", &self.network, &host.container]);
         action();
-        docker(&["network", "connect", "--alias", &host.name, &self.network, &host.container]);
-        assert_eq!(address_of(&host.container), host.address);
+        docker(&["network", "connect", "--ip", &host.address, &self.network, &host.container]);
+    }
+
+    /// From now on, only the hosts can resolve each other's names.
+    pub(crate) fn hide_names(&self) {
+        std::fs::write(self.dir.path().join("resolv.conf"), "nameserver 127.0.0.254\n").unwrap();
     }
 
     /// Shuts the hosts with these indexes down at the same time, and boots them again.
@@ -142,16 +162,21 @@ impl TestHosts {
 
     /// Like [`Self::reboot`], and keeps the hosts off the network for a while, as real machines are.
     pub(crate) fn reboot_slowly(&self, indexes: Range<usize>, downtime: Duration) {
-        let hosts = &self.hosts[indexes];
+        let hosts: Vec<&TestHost> = self.hosts[indexes].iter().collect();
+        Self::shut_down(&hosts);
+        std::thread::sleep(downtime);
+        Self::power_on(&hosts);
+    }
+
+    pub(crate) fn shut_down(hosts: &[&TestHost]) {
         let containers: Vec<&str> = hosts.iter().map(|host| host.container.as_str()).collect();
         docker(&[&["stop", "-t", "60"][..], &containers].concat());
-        std::thread::sleep(downtime);
-        // Docker hands out the lowest free address, so they must come back in their order.
-        for host in hosts {
-            docker(&["start", &host.container]);
-            assert_eq!(address_of(&host.container), host.address);
-        }
-        hosts.iter().for_each(TestHost::wait_for_sshd);
+    }
+
+    pub(crate) fn power_on(hosts: &[&TestHost]) {
+        let containers: Vec<&str> = hosts.iter().map(|host| host.container.as_str()).collect();
+        docker(&[&["start"][..], &containers].concat());
+        hosts.iter().for_each(|host| host.wait_for_sshd());
     }
 
     /// The path of an ssh configuration that logs in to the hosts as `ops`, who may use sudo.
@@ -183,20 +208,26 @@ impl Drop for TestHosts {
 
 impl TestHost {
     /// Starts the container, and returns before it has booted.
-    fn start(name: String, network: &str, image: &str, mounts: &[&str]) -> Self {
+    fn start(name: String, address: String, all: &TestHosts, image: &str, mounts: &[&str]) -> Self {
+        let network = &all.network;
+        let resolver = format!("--env=RESOLV_CONF={}", all.dns.resolv_conf());
+        let dns_name = format!("--env=DNS_NAME={name}.{DOMAIN}");
         let container = format!("{network}-{name}");
-        let mut args = vec!["run", "--detach", "--network", network];
+        let mut args = vec!["run", "--detach", "--network", network, "--ip", &address, &resolver, &dns_name];
         // Docker's AppArmor profile forbids the mounts that systemd needs.
         if docker(&["info", "--format={{.SecurityOptions}}"]).contains("apparmor") {
             args.push("--security-opt=apparmor=unconfined");
         }
-        args.extend(["--name", &container, "--hostname", &name, "--network-alias", &name]);
+        args.extend(["--name", &container, "--hostname", &name]);
         args.extend(SYSTEMD_OPTIONS);
         args.extend(mounts);
         args.extend([image, "sh", "-c", BOOT]);
         docker(&args);
-        let address = address_of(&container);
         TestHost { container, name, address }
+    }
+
+    pub(crate) fn dns_name(&self) -> String {
+        format!("{}.{DOMAIN}", self.name)
     }
 
     fn wait_for_sshd(&self) {
@@ -270,8 +301,15 @@ fn image(tool: &str) -> String {
     tag
 }
 
-fn address_of(container: &str) -> String {
-    docker(&["inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", container])
+/// Creates a Docker network without a route to the outside. Returns the first three numbers of its addresses.
+pub(crate) fn create_network(name: &str) -> String {
+    let try_create = |prefix: &String| {
+        let subnet = format!("--subnet={prefix}.0/24");
+        let mut docker = Command::new("docker");
+        docker.args(["network", "create", "--internal", &subnet, name]).output().unwrap().status.success()
+    };
+    // Another network may already have the subnet, so try random ones.
+    (0..20).map(|_| format!("10.213.{}", fastrand::u8(..))).find(try_create).unwrap()
 }
 
 fn docker(args: &[&str]) -> String {

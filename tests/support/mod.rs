@@ -8,6 +8,7 @@
 
 pub(crate) mod canary;
 pub(crate) mod cli;
+pub(crate) mod dns;
 pub(crate) mod examples;
 pub(crate) mod hosts;
 pub(crate) mod local_dir;

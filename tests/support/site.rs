@@ -11,11 +11,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::servers::Server;
-use cachewright_test_servers::tls::Certificates;
+use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::{self, until};
 use redis::{ClientTlsConfig, Connection, FromRedisValue, TlsCertificates};
@@ -77,7 +77,8 @@ pub(crate) struct Spec {
     pub(crate) tls: Option<TlsPorts>,
     /// Whether the TLS key on the test hosts has a password.
     pub(crate) encrypts_key: bool,
-    /// Whether the spec has the names of the test hosts instead of their IP addresses.
+    /// Whether the spec has the names of the test hosts instead of their IP addresses. Their certificate then has
+    /// only those names.
     pub(crate) uses_host_names: bool,
     /// Settings, with their values in TOML.
     pub(crate) config: BTreeMap<&'static str, String>,
@@ -113,7 +114,7 @@ impl Spec {
             persists: false,
             tls: None,
             encrypts_key: false,
-            uses_host_names: false,
+            uses_host_names: true,
             config: config.into_iter().map(|(name, value)| (name, value.to_owned())).collect(),
             modules: Vec::new(),
             has_package_defaults: false,
@@ -146,9 +147,10 @@ impl Spec {
             TlsPorts::OnlySecond => second + ", plain-port = false",
         };
         let password = if self.encrypts_key { ", key-file-password.env = \"KEY\"" } else { "" };
+        let name = if self.uses_host_names { "" } else { ", server-name = \"127.0.0.1\"" };
         format!(
             "tls = {{ cert-file = \"/etc/tls/cert.pem\", key-file = \"/etc/tls/key.pem\", \
-             ca-cert-file = \"/etc/tls/ca.pem\", server-name = \"127.0.0.1\"{keys}{password} }}"
+             ca-cert-file = \"/etc/tls/ca.pem\"{name}{keys}{password} }}"
         )
     }
 
@@ -285,6 +287,8 @@ pub(crate) struct Site {
     pub(crate) spec: Spec,
     /// `None` for a site on this machine.
     pub(crate) hosts: Option<TestHosts>,
+    /// Whether this machine cannot resolve the names of the hosts.
+    is_behind_ssh: bool,
     dir: LocalDir,
     certificates: Option<Certificates>,
     /// Caches the JSON reports of `drift` that [`Self::addresses`] reads, by the result of [`Self::ports`].
@@ -312,19 +316,28 @@ impl Site {
     pub(crate) fn on_debian(spec: Spec) -> Self {
         let site = Site::new(spec, Some(TestHosts::with_debian_packages(3)));
         site.apply("takeover,unchecked");
+        // Few sets still have their first primary.
+        if site.spec.topology == Topology::Sentinel {
+            site.succeed(&["failover", "cache", "--yes"]);
+        }
         site
     }
 
     /// Deploys nothing yet. Without hosts, commands work on this machine.
-    pub(crate) fn new(spec: Spec, hosts: Option<TestHosts>) -> Self {
+    pub(crate) fn new(mut spec: Spec, hosts: Option<TestHosts>) -> Self {
         let dir = LocalDir::new("site");
-        Site { spec, hosts, reports: RefCell::default(), dir, certificates: None }
+        spec.uses_host_names &= hosts.is_some();
+        Site { spec, hosts, is_behind_ssh: false, reports: RefCell::default(), dir, certificates: None }
     }
 
     /// Gives the hosts a new certificate from the same authority.
     pub(crate) fn renew_certificates(&mut self) {
-        self.certificates.iter().for_each(Certificates::renew);
         let certificates = self.certificates.get_or_insert_with(Certificates::generate);
+        let mut terms = Terms::default();
+        if self.spec.uses_host_names {
+            terms.names = "DNS:*.cache.test";
+        }
+        certificates.renew_with(terms);
         let key = if self.spec.encrypts_key {
             certificates.encrypted_key(&password_on_hosts("KEY"))
         } else {
@@ -337,6 +350,12 @@ impl Site {
                 host.write(&format!("/etc/tls/{name}.pem"), &std::fs::read_to_string(path).unwrap());
             }
         }
+    }
+
+    /// From now on, this machine only reaches the servers through ssh.
+    pub(crate) fn hide_names(&mut self) {
+        self.hosts.as_ref().unwrap().hide_names();
+        self.is_behind_ssh = true;
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -402,7 +421,7 @@ impl Site {
     /// The address that the spec gives to the host with this number.
     fn declared_address(&self, host: usize) -> String {
         match &self.hosts {
-            Some(_) if self.spec.uses_host_names => format!("h{host}"),
+            Some(test_hosts) if self.spec.uses_host_names => test_hosts.hosts[host - 1].dns_name(),
             Some(test_hosts) => test_hosts.hosts[host - 1].address.clone(),
             // `up` and `--local` replace these addresses with local ones.
             None => format!("10.0.0.{host}"),
@@ -412,8 +431,7 @@ impl Site {
     /// Adds the login, addresses and certificates with which `drift` reaches the servers on test hosts.
     fn add_drift_options(&self, command: &mut Command, test_hosts: &TestHosts) {
         command.args(["--user", "admin"]);
-        // This machine cannot resolve the names of the hosts.
-        if self.spec.uses_host_names {
+        if self.is_behind_ssh {
             command.args(["--via=ssh", "--ssh-config"]).arg(test_hosts.ssh_config());
         }
         if let Some(files) = &self.certificates {
@@ -504,9 +522,7 @@ impl Site {
             Some(_) => password_on_hosts(secret),
             None => std::fs::read_to_string(self.path("site/secrets").join(secret)).unwrap(),
         };
-        let hosts = self.hosts.iter().flat_map(|test_hosts| &test_hosts.hosts);
-        let names = hosts.map(|host| (host.name.clone(), host.address.clone())).collect();
-        Access { user: user.to_owned(), password, tls, names: Arc::new(RwLock::new(names)) }
+        Access { user: user.to_owned(), password, tls, names: Arc::default() }
     }
 
     /// The certificates of the test hosts, or else those that `up` has created.

@@ -112,11 +112,11 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
     help.to_owned()
 }
 
-/// How to replace the certificate of a server. No server notices by itself that its files have changed.
+/// How to replace the certificate of a server.
 pub fn renewal_advice(connection: &ConnectionDetails) -> String {
     let reload = match (connection.origin, connection.address.protocol) {
-        (AddressOrigin::Spec, _) => "`apply` does that for our units, and any other server needs a restart",
-        (_, Protocol::Memcached) => "the command `refresh_certs` does that, and so does SIGHUP",
+        (AddressOrigin::Spec, _) => "see `cachewright explain tls#renew-a-certificate`",
+        (_, Protocol::Memcached) => "the command `refresh_certs` does that",
         (_, Protocol::Redis) => {
             "`CONFIG SET tls-cert-file PATH` with the same path does that, and a sentinel needs a restart"
         }

@@ -415,7 +415,7 @@ impl Deployment {
     ///
     /// 1. The replication login.
     /// 2. If there are no users, the default user with `requirepass`.
-    /// 3. The admin user, unless the servers are standalone.
+    /// 3. The admin user, unless the servers are standalone and have no TLS.
     /// 4. Any user that can run health probes.
     pub fn container_login(&self) -> Option<(Option<&str>, Option<&SecretRef>)> {
         if let Some(login) = &self.replication {
@@ -425,9 +425,8 @@ impl Deployment {
             return Some((None, self.shared_settings.get(REQUIREPASS).and_then(Setting::secret)));
         }
 
-        // Outside standalone servers, the scripts also form clusters and do switchovers, which needs more than
-        // `INFO`.
-        let admin = if self.is_standalone() { None } else { self.admin() };
+        // The scripts also form clusters, do switchovers and load renewed certificates, which needs more than `INFO`.
+        let admin = if self.is_standalone() && self.tls.is_none() { None } else { self.admin() };
         // `false` sorts first: prefer a derived user, then `default`.
         let preference = |user: &&User| (user.derived_from.is_none(), user.name.value != DEFAULT_USER);
         let user = admin

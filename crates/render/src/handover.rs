@@ -1,16 +1,17 @@
-//! Whether the unit of a server switches over before it stops, and the variables of the scripts that do so.
+//! What the scripts of a node do with its running server, such as a switchover before it stops, and their variables.
 
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Model, Monitor, ReadConfig, Topology, User};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, ReadConfig, Setting, Topology, User};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
-    DOWN_AFTER_MILLISECONDS, REPLICA_ANNOUNCE_IP, REPLICA_READ_ONLY, REPLICAOF,
+    DOWN_AFTER_MILLISECONDS, REPLICA_ANNOUNCE_IP, REPLICA_READ_ONLY, REPLICAOF, REQUIREPASS,
 };
 
 use super::endpoint::text_setting;
+use super::node_layout::has_certificates;
 use super::scripts;
-use super::start_script::{Variables, replication_address};
+use super::start_script::Variables;
 
 /// With TLS, the two servers of a switchover can block each other for five seconds. This `down-after-milliseconds`
 /// outlasts that, and the reconnects around it.
@@ -35,6 +36,18 @@ pub fn unit_hands_over(node: &AnyNode<'_>) -> bool {
     }
 }
 
+/// Whether Sentinel cannot promote the server after a start until it has synced: see hold.sh. On a host, that needs the
+/// same commands and login as a switchover.
+pub fn holds_back_replicas(node: &AnyNode<'_>) -> bool {
+    let has_scripts = node.platform().has_containers() || unit_hands_over(node);
+    node.deployment.is_monitored() && node.deployment.has_peers() && has_scripts
+}
+
+/// Whether the scripts of the node's unit log in to it as its admin: to switch over, or to reload certificates.
+pub(super) fn unit_logs_in(node: &AnyNode<'_>) -> bool {
+    unit_hands_over(node) || (!node.platform().has_containers() && has_certificates(node))
+}
+
 fn is_lossless_behind_sentinel(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
     let takes_writes_as_replica =
         node.config().is_some_and(|config| config.bool_equals(REPLICA_READ_ONLY, false));
@@ -56,8 +69,8 @@ pub fn may_seem_down(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
         && down_after.is_some_and(|timeout| timeout < SAFE_DOWN_AFTER)
 }
 
-/// The variables of stop.sh and handover-watched.sh, as far as the server has these scripts. `admin` is that of its
-/// deployment.
+/// The variables of host-client.sh and handover-watched.sh, as far as the node has these scripts. `admin` is that of
+/// its deployment.
 pub(super) fn variables(model: &Model, node: &AnyNode<'_>, admin: Option<&User>) -> Variables {
     let deployment = node.deployment;
     let mut variables = Vec::new();
@@ -73,24 +86,33 @@ pub(super) fn variables(model: &Model, node: &AnyNode<'_>, admin: Option<&User>)
             ("monitored", monitor.master_name.clone()),
         ]);
     }
-    if unit_hands_over(node) {
+    if unit_logs_in(node) {
+        let admin_login = match admin {
+            Some(admin) => login(admin),
+            None => node
+                .setting(REQUIREPASS)
+                .and_then(Setting::secret)
+                .map(|secret| login_as(DEFAULT_USER, secret)),
+        };
         variables.extend([
-            ("stop_parts", scripts::names(&scripts::handover_parts(node))),
-            ("own_address", replication_address(model, deployment, node.node)),
+            ("client_parts", scripts::names(&scripts::client_parts(node))),
+            ("admin_login", admin_login.unwrap_or_default()),
+            ("sentinel_login", user_of_sentinels(model, deployment).and_then(login).unwrap_or_default()),
         ]);
-        let users = [("admin_login", admin), ("sentinel_login", user_of_sentinels(model, deployment))];
-        variables.extend(users.map(|(variable, user)| (variable, user.and_then(login).unwrap_or_default())));
     }
     variables
 }
 
-/// The passwords that stop.sh logs in with. The replicas' user gets no more permissions for a switchover, because `drift`
+/// The passwords that host-client.sh logs in with. The replicas' user gets no more permissions for a switchover, because `drift`
 /// can read its password.
 pub fn passwords<'m>(model: &'m Model, node: &AnyNode<'m>) -> Vec<&'m SecretRef> {
-    if !unit_hands_over(node) {
+    if !unit_logs_in(node) {
         return Vec::new();
     }
-    let users = [node.deployment.admin(), user_of_sentinels(model, node.deployment)];
+    let mut users = vec![node.deployment.admin()];
+    if unit_hands_over(node) {
+        users.push(user_of_sentinels(model, node.deployment));
+    }
     users.into_iter().filter_map(|user| user?.plain_password()).collect()
 }
 
@@ -101,6 +123,9 @@ fn user_of_sentinels<'m>(model: &Model, deployment: &'m Deployment) -> Option<&'
 
 /// `USER SOURCE`. `None` if the user has no password, or only its hash.
 fn login(user: &User) -> Option<String> {
-    let (SecretRef::Env(source) | SecretRef::File(source)) = user.plain_password()?;
-    Some(format!("{} {source}", user.name.value))
+    Some(login_as(&user.name.value, user.plain_password()?))
+}
+
+fn login_as(user: &str, (SecretRef::Env(source) | SecretRef::File(source)): &SecretRef) -> String {
+    format!("{user} {source}")
 }

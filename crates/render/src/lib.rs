@@ -79,8 +79,8 @@ pub use self::incomplete::START_GUARD;
 pub use self::manifest::render_manifest;
 pub use self::node_dirs::{backup_dirs, node_dirs, required_dirs, secrets};
 pub use self::node_layout::{
-    CertificateRole, NodeLayout, certificate_paths, client_files, number_setting, required_files,
-    service_type, start_stamp,
+    CertificateRole, NodeLayout, certificate_dirs, certificate_paths, client_files, has_certificates,
+    number_setting, required_files, service_type, start_stamp,
 };
 pub use self::renderer::{FileLocation, Renderer};
 pub use self::server_conf::conf_file_name;

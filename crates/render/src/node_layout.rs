@@ -19,7 +19,7 @@ use super::bytes::sha256_hex;
 use super::node_dirs::node_dirs;
 use super::sentinel_conf;
 use super::server_conf::conf_file_name;
-use super::unit_dirs::{UnitDirs, normalize};
+use super::unit_dirs::{UnitDirs, normalize, parent};
 
 /// The settings that name a file which must exist at start.
 const FILE_SETTINGS: [&str; 11] = [
@@ -140,6 +140,22 @@ pub fn certificate_paths(node: &AnyNode<'_>) -> Vec<(CertificateRole, String)> {
         }
     }
     paths
+}
+
+/// Whether the node has certificates that its scripts can reload. A memcached has no scripts.
+pub fn has_certificates(node: &AnyNode<'_>) -> bool {
+    !node.deployment.is_memcached() && node.tls().is_some() && !certificate_paths(node).is_empty()
+}
+
+/// The directories of a node's certificates and keys. A container mounts them whole, because a mounted file keeps its
+/// old content when it is replaced.
+pub fn certificate_dirs(node: &AnyNode<'_>) -> BTreeSet<String> {
+    if !has_certificates(node) {
+        return BTreeSet::new();
+    }
+    let settings = [TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE];
+    let paths = settings.into_iter().filter_map(|name| path_setting(node, name));
+    paths.filter(|path| path.starts_with('/')).map(parent).collect()
 }
 
 /// The path in a directive, or in an option of memcached. None of these has a default.

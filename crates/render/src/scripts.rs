@@ -9,8 +9,9 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, Topology};
 
 use super::artifact::{Artifact, InstallPolicy, SCRIPT_MODE, WORLD_READABLE_MODE};
-use super::handover::unit_hands_over;
+use super::handover::{holds_back_replicas, unit_hands_over, unit_logs_in};
 use super::node_dirs::secrets;
+use super::node_layout::has_certificates;
 
 /// The directory of the scripts in the output.
 pub const DIR: &str = "scripts";
@@ -32,9 +33,11 @@ macro_rules! scripts {
 
 scripts! {
     pub BACKUP = "backup";
+    CERTIFICATES = "certificates";
     CLUSTER = "cluster";
     COMMON = "common";
     CONTAINER = "container";
+    CONTAINER_CERTIFICATES = "container-certificates";
     CONTAINER_CLUSTER = "container-cluster";
     CONTAINER_NAMESPACE = "container-namespace";
     CONTAINER_PEERS = "container-peers";
@@ -47,7 +50,9 @@ scripts! {
     HANDOVER = "handover";
     HANDOVER_CLUSTER = "handover-cluster";
     HANDOVER_WATCHED = "handover-watched";
+    HOLD = "hold";
     HOST = "host";
+    HOST_CLIENT = "host-client";
     PEERS = "peers";
     ROLES = "roles";
     SECRET_FILES = "secret-files";
@@ -97,8 +102,8 @@ pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     }
     if unit_hands_over(node) {
         scripts.push(STOP);
-        scripts.extend(handover_parts(node));
     }
+    scripts.extend(client_parts(node));
     if node.platform().has_pods() && node.deployment.has_peers() {
         scripts.push(CONTAINER_NAMESPACE);
     }
@@ -128,13 +133,25 @@ pub(super) fn start_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     if may_have_data {
         parts.extend([DATA_FILES, ROLES]);
     }
+    let introduces_login = node.deployment.is_sentinel() && node.deployment.admin().is_some();
+    let has_replication_peers = node.deployment.is_server() && node.deployment.has_peers();
+    if introduces_login || has_replication_peers || has_certificates(node) {
+        parts.push(PEERS);
+    }
     if node.deployment.is_sentinel() {
         parts.push(SENTINEL);
-        if node.deployment.admin().is_some() {
-            parts.extend([PEERS, SENTINEL_LOGIN]);
-        }
-    } else if node.deployment.has_peers() {
-        parts.extend([PEERS, CRASHES]);
+    }
+    if introduces_login {
+        parts.push(SENTINEL_LOGIN);
+    }
+    if has_replication_peers {
+        parts.push(CRASHES);
+    }
+    if holds_back_replicas(node) {
+        parts.push(HOLD);
+    }
+    if has_certificates(node) {
+        parts.push(CERTIFICATES);
     }
     if node.deployment.in_cluster() {
         parts.push(CLUSTER);
@@ -145,13 +162,19 @@ pub(super) fn start_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
 /// The scripts that container.sh sources, in order. A later script can replace steps of an earlier one.
 pub fn container_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     let mut parts = secret_parts(model, node);
+    if has_certificates(node) || holds_back_replicas(node) {
+        parts.push(PEERS);
+    }
+    if has_certificates(node) {
+        parts.extend([CERTIFICATES, CONTAINER_CERTIFICATES]);
+    }
     if node.deployment.is_sentinel() {
         parts.push(CONTAINER_SENTINEL);
     } else if node.deployment.has_peers() {
         parts.extend(handover_parts(node));
         parts.push(CONTAINER_PEERS);
         match node.deployment.topology {
-            Topology::Sentinel { .. } => parts.push(CONTAINER_WATCHED),
+            Topology::Sentinel { .. } => parts.extend([HOLD, CONTAINER_WATCHED]),
             Topology::Cluster { .. } => parts.push(CONTAINER_CLUSTER),
             Topology::Standalone | Topology::Replicated { .. } => {}
         }
@@ -159,8 +182,20 @@ pub fn container_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     parts
 }
 
+/// The scripts that start.sh and stop.sh source on a host before they send commands to the running server, in order.
+pub(super) fn client_parts(node: &AnyNode<'_>) -> Vec<Script> {
+    let mut parts = Vec::new();
+    if unit_logs_in(node) {
+        parts.push(HOST_CLIENT);
+    }
+    if unit_hands_over(node) {
+        parts.extend(handover_parts(node));
+    }
+    parts
+}
+
 /// The scripts with the switchover before a stop, in order.
-pub(super) fn handover_parts(node: &AnyNode<'_>) -> Vec<Script> {
+fn handover_parts(node: &AnyNode<'_>) -> Vec<Script> {
     match node.deployment.topology {
         Topology::Sentinel { .. } => vec![HANDOVER, HANDOVER_WATCHED],
         Topology::Cluster { .. } => vec![HANDOVER, HANDOVER_CLUSTER],

@@ -18,7 +18,7 @@ use super::endpoint::{first_arg_text, non_replication_port, text_setting};
 use super::error::RenderErrorKind;
 use super::node_dirs::required_dirs;
 use super::node_layout::{
-    certificate_paths, conf_file, logs_to_standard_stream, required_files, service_type,
+    certificate_paths, conf_file, has_certificates, logs_to_standard_stream, required_files, service_type,
 };
 use super::renderer::{FileLocation, Renderer};
 use super::server_conf::RewriteQuoting;
@@ -49,8 +49,10 @@ pub(super) fn emit_sentinel(
     sentinel: &Node,
     slots: &[SecretSlot],
 ) {
-    let kind_variables = sentinel_variables(renderer, set, sentinel);
-    add(renderer, &AnyNode::new(set, sentinel), kind_variables, slots, &set.users);
+    let node = AnyNode::new(set, sentinel);
+    let mut kind_variables = handover::variables(renderer.model, &node, set.admin());
+    kind_variables.extend(sentinel_variables(renderer, set, sentinel));
+    add(renderer, &node, kind_variables, slots, &set.users);
 }
 
 fn add(
@@ -89,13 +91,15 @@ fn vars_file(
         ("version", node.target().versions.first.to_string()),
         ("secrets", list(slots.iter().map(|slot| secret_row(slot, rewrite)))),
     ];
-    if !node.platform().has_containers() {
+    if has_certificates(node) {
         let certificates =
             certificate_paths(node).into_iter().map(|(role, path)| format!("{} {path}", role.record_name()));
+        common.push(("certificates", list(certificates)));
+    }
+    if !node.platform().has_containers() {
         common.extend([
             ("required_dirs", list(required_dirs(node))),
             ("required_files", list(required_files(node))),
-            ("certificates", list(certificates)),
             ("notifies", flag(config.is_some_and(|config| service_type(&config) == "notify"))),
             ("logs_to_device", flag(config.is_some_and(|config| logs_to_standard_stream(&config)))),
         ]);
@@ -274,7 +278,9 @@ fn sentinel_variables(renderer: &Renderer<'_>, set: &Deployment, sentinel: &Node
     };
     let monitored = renderer.model.monitored_deployments(set).map(|(deployment, ..)| deployment);
     let others = set.nodes.iter().filter(|other| other.id != sentinel.id);
+    let index = set.nodes.iter().take_while(|other| other.id != sentinel.id).count();
     vec![
+        ("turn", format!("{index} {}", set.nodes.len())),
         ("peers", list(others.map(|other| replication_address(renderer.model, set, other)))),
         ("client_name", client_binary(set.target.engine).to_owned()),
         ("data", path(DIR)),

@@ -22,11 +22,18 @@ pub struct Terms {
     pub usage: &'static str,
     /// `None` for two days from now. A time needs OpenSSL 3.4.
     pub valid_until: Option<OffsetDateTime>,
+    /// Only with `valid_until`. `None` for years ago.
+    pub valid_from: Option<OffsetDateTime>,
 }
 
 impl Default for Terms {
     fn default() -> Self {
-        Terms { names: SUBJECT_ALT_NAMES, usage: "serverAuth,clientAuth", valid_until: None }
+        Terms {
+            names: SUBJECT_ALT_NAMES,
+            usage: "serverAuth,clientAuth",
+            valid_until: None,
+            valid_from: None,
+        }
     }
 }
 
@@ -68,7 +75,7 @@ impl Certificates {
         self.renew_with(Terms::default());
     }
 
-    pub fn renew_with(&self, Terms { names, usage, valid_until }: Terms) {
+    pub fn renew_with(&self, Terms { names, usage, valid_until, valid_from }: Terms) {
         let path = |name| self.path(name);
         self.openssl(&format!(
             "req {NEW_KEY_ARGS} -subj /CN=server -keyout {} -out {}",
@@ -79,7 +86,10 @@ impl Certificates {
         let _ = std::fs::remove_file(path("protected-key.pem"));
         let extensions = format!("subjectAltName={names}\nextendedKeyUsage={usage}\n");
         let validity = match valid_until {
-            Some(end) => format!("-not_before 20200101000000Z -not_after {}", asn1_time(end)),
+            Some(end) => {
+                let start = valid_from.map_or_else(|| "20200101000000Z".to_owned(), asn1_time);
+                format!("-not_before {start} -not_after {}", asn1_time(end))
+            }
             None => "-days 2".to_owned(),
         };
         std::fs::write(path("extensions"), extensions).expect("the extensions");

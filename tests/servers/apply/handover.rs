@@ -56,11 +56,9 @@ fn heavy_a_primary_passes_over_replicas_that_cannot_save_or_catch_up() {
     let site =
         Site::local(Spec { hosts: vec![1, 2, 3, 4], ..Spec::new(newest(Engine::Redis), Topology::Sentinel) });
     // A directory in the way fails a write like a full disk, also for root.
-    for (node, file) in [("h1", ".priority"), ("h2", "dump.rdb")] {
-        let path = site.info(node, "config_file").replace("redis.conf", file);
-        let _ = std::fs::remove_file(&path);
-        std::fs::create_dir(&path).unwrap();
-    }
+    let path = site.info("h2", "config_file").replace("redis.conf", "dump.rdb");
+    let _ = std::fs::remove_file(&path);
+    std::fs::create_dir(&path).unwrap();
     site.query::<()>("h2", "BGSAVE");
     until("the snapshot has failed", || site.info("h2", "rdb_last_bgsave_status") == "err");
     site.query::<()>("h3", "CLIENT PAUSE 600000 WRITE");

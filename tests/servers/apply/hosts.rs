@@ -48,10 +48,8 @@ fn start_unmanaged_servers(site: &Site, server: &Server) {
 #[ignore = "needs root and Docker: run scripts/test --faults"]
 fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
     let spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Sentinel);
-    let mut site = Site::on_hosts(
-        Spec { persists: true, tls: Some(TlsPorts::Same), encrypts_key: true, uses_host_names: true, ..spec },
-        3,
-    );
+    let mut site =
+        Site::on_hosts(Spec { persists: true, tls: Some(TlsPorts::Same), encrypts_key: true, ..spec }, 3);
     site.apply("");
     assert_eq!(
         host(&site, 2).run("systemctl is-enabled redis-cache-6379 redis-sentinel-main-26379"),
@@ -66,7 +64,7 @@ fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
     // The unit of the primary switches over first, although its key has a password.
     host(&site, 1).run("systemctl restart redis-cache-6379");
     let log = site.log("cache", "h1");
-    assert!(log.contains("stop.sh: handing over to h2: OK"), "{log}");
+    assert!(log.contains("stop.sh: handing over to h2.cache.test: OK"), "{log}");
     assert_eq!(site.succeed(&["apply"]).lines().last(), Some("nothing to do"));
 
     // New certificates and passwords need no restart of the servers.
@@ -86,6 +84,7 @@ fn a_sentinel_set_is_deployed_changed_and_upgraded_as_root() {
     let logs = host(&site, 1).run("journalctl --no-pager");
     assert!(logs.contains("sudo") && !logs.contains("password-of-"), "{logs}");
 
+    site.hide_names();
     failed_tunnels_name_their_cause(&site);
 }
 

@@ -6,7 +6,7 @@ use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::wait::until;
 use serde_json::json;
 
-use super::sentinel_writer::SentinelWriter;
+use super::stock_writer::StockWriter;
 use crate::support::cli::{BINARY, stdout_and_stderr};
 use crate::support::hosts::{TestHost, TestHosts};
 
@@ -80,7 +80,7 @@ fn the_playbook_rolls_out_a_restart_after_a_failover_as_root() {
     hosts[0].run("systemctl start redis-server");
     fleet.wait_for_no_drift();
 
-    let mut writer = SentinelWriter::start(&json!({
+    let mut writer = StockWriter::start(&json!({
         "sentinels": hosts[..3].iter().map(|host| (&host.address, 26379)).collect::<Vec<_>>(),
         "name": "sessions",
         "sentinel": { "password": fleet.run("echo $SENTINEL_CLIENT_PASSWORD") },

@@ -20,7 +20,7 @@ use cachewright_test_servers::tools::Background;
 use cachewright_test_servers::{random, wait};
 use serde_json::json;
 
-use super::sentinel_writer::SentinelWriter;
+use super::stock_writer::StockWriter;
 use crate::support::cli::capture;
 use crate::support::team::Team;
 
@@ -218,7 +218,7 @@ fn a_roll_out_after_a_failover_loses_no_write() {
         // Redis 6.0 cannot hold writes during a switchover. Nobody writes yet.
         let failover = format!("cachewright failover cache --to 127.0.0.1-{} --yes", ports[1]);
         project.run(&format!("{failover} --accept data-loss"), 0);
-        let mut writer = SentinelWriter::start(&json!({
+        let mut writer = StockWriter::start(&json!({
             "sentinels": ports[3..].iter().map(|port| ("127.0.0.1", port)).collect::<Vec<_>>(),
             "name": "cache",
             "sentinel": login,

@@ -9,9 +9,10 @@ mod kubernetes;
 mod object_store;
 mod redis_cloud;
 mod redis_enterprise;
-mod sentinel_writer;
+mod stock_writer;
 mod switch;
 mod terraform;
+mod year;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -22,6 +23,7 @@ use cachewright_test_servers::servers::Server;
 use cachewright_test_servers::tools::run_successfully;
 
 use crate::support::cli::run_in;
+use crate::support::hosts::create_network;
 use crate::support::writer::{Access, Route};
 
 /// The value of all `VARIABLES`.
@@ -111,19 +113,10 @@ struct Network {
     access: Access,
 }
 
-fn try_create_network(name: &str, prefix: &str) -> bool {
-    let subnet = format!("--subnet={prefix}.0/24");
-    let output =
-        Command::new("docker").args(["network", "create", "--internal", &subnet, name]).output().unwrap();
-    output.status.success()
-}
-
 impl Network {
     fn create() -> Self {
         let name = format!("cachewright-{}-{}", std::process::id(), fastrand::u32(..));
-        // Another network may already have the subnet, so try random ones.
-        let mut prefixes = (0..20).map(|_| format!("10.213.{}", fastrand::u8(..)));
-        let prefix = prefixes.find(|prefix| try_create_network(&name, prefix)).unwrap();
+        let prefix = create_network(&name);
         let access = Access {
             user: "app".to_owned(),
             password: PASSWORD.to_owned(),

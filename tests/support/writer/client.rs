@@ -55,11 +55,13 @@ impl Access {
     ) -> RedisResult<Connection> {
         let (host, port) = address.rsplit_once(':').unwrap();
         let host = self.names.read().unwrap().get(host).map_or(host, String::as_str).to_owned();
+        // The certificates of fleets on addresses do not have all of these.
+        let name_check = if host.parse::<std::net::IpAddr>().is_ok() { "#insecure" } else { "" };
         let logs_in = logs_in && !self.password.is_empty();
         let login = if logs_in { format!("{}:{}@", self.user, self.password) } else { String::new() };
         let client = match &self.tls {
             Some(tls) => redis::Client::build_with_tls(
-                format!("rediss://{login}{host}:{port}/#insecure"),
+                format!("rediss://{login}{host}:{port}/{name_check}"),
                 tls.clone(),
             )?,
             None => redis::Client::open(format!("redis://{login}{host}:{port}"))?,

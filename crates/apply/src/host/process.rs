@@ -26,7 +26,8 @@ use super::{Deadline, Host, HostError, HostFile, RESTART_REQUESTED, Unit, comman
 /// It writes its own process ID and the stamp to the PID file, and lets `start.sh` prepare the start. The inner shell
 /// then writes its ID there, and becomes the server. The launcher stays to report how the server ended.
 const LAUNCHER: &str = r#"file=$1 stamp=$2 script=$3 && shift 3
-echo "$$ $stamp" >"$file" && "$script" && "$script" --starting || exit
+echo "$$ $stamp" >"$file" && CACHEWRIGHT_HOLD=yes "$script" && "$script" --starting || exit
+"$script" --release $$
 sh -c 'echo "$$ $1" >"$0" && shift && exec "$@"' "$file" "$stamp" "$@"
 exec "$script" --stopped $?"#;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -213,8 +213,13 @@ pub(super) fn compare(
         return Some(Change { wanted, ..change }.action(reload(node, path, served, files)).note(note));
     }
 
-    let reload =
-        if node.platform().has_units() { "run `apply`" } else { "restart the servers, one at a time" };
+    let reload = if node.platform().has_units() {
+        "run `apply`"
+    } else if node.platform().has_containers() && !node.deployment.is_memcached() {
+        "read the container's log, which says if it does not load them"
+    } else {
+        "restart the servers, one at a time"
+    };
     if let Err(problem) = served.check_usage(Usage::Client)
         && let Some(peer) = peer_that_checks_client(model, node)
     {

@@ -68,6 +68,7 @@ pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut D
         platform: cache.platform,
         in_cluster: deployment.in_cluster(),
         is_watched: false,
+        has_tls: false,
         has_aof: redis::has_aof(&config.settings),
         target: &target,
         all_channels_by_default: redis::pubsub_default_is_allchannels(&config.settings),

@@ -130,6 +130,7 @@ fn deployment(
             platform,
             in_cluster: topology.value == TopologyKind::Cluster,
             is_watched: topology.value == TopologyKind::Sentinel,
+            has_tls: spec.tls.is_some(),
             has_aof: has_aof(&explicit.settings),
             target: &target,
             all_channels_by_default: pubsub_default_is_allchannels(&explicit.settings),

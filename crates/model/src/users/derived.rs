@@ -36,11 +36,12 @@ pub fn replication_rules(engine: Engine, version: Version, in_cluster: bool) -> 
 }
 
 /// The rules for what container.sh sends: it probes the server, forms a cluster, and does a switchover before a stop.
-pub(super) fn container_rules(in_cluster: bool, is_monitored: bool) -> Vec<AclRule> {
+pub(super) fn container_rules(inputs: &UserInputs<'_>) -> Vec<AclRule> {
+    let UserInputs { in_cluster, is_watched: is_monitored, has_tls, .. } = *inputs;
     let mut rules = vec![allow_command("info", None)];
     rules.extend(["list", "pause"].map(|sub| allow_command("client", Some(sub))));
-    if in_cluster || is_monitored {
-        // For `replica-priority`. ACL rules cannot name a single setting.
+    if in_cluster || is_monitored || has_tls {
+        // For `replica-priority`, and to load a renewed certificate. ACL rules cannot name a single setting.
         rules.push(allow_command("config", Some("set")));
     }
     if in_cluster {

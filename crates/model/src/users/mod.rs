@@ -69,6 +69,7 @@ pub struct UserInputs<'a> {
     /// Whether sentinels monitor the servers.
     pub is_watched: bool,
     pub has_aof: bool,
+    pub has_tls: bool,
     pub target: &'a Target,
     /// The value of `acl-pubsub-default`: true for `allchannels`, `None` if it is not set.
     pub all_channels_by_default: Option<bool>,
@@ -310,7 +311,7 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
     let version = target.versions.first;
     let mut replication = replication_rules(engine, version, inputs.in_cluster);
     if inputs.platform.has_containers() {
-        replication.extend(derived::container_rules(inputs.in_cluster, inputs.is_watched));
+        replication.extend(derived::container_rules(inputs));
     }
     let backup = inputs.backup.and_then(|backup| {
         let user = Some(Spanned::new(BACKUP_USER.to_owned(), backup.span));

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Spanned};
 use cachewright_model::{AnyNode, Deployment, ReadConfig, Topology};
+use cachewright_render::certificate_dirs;
 use cachewright_render::handover::{SAFE_DOWN_AFTER, may_seem_down};
 use cachewright_servers::catalog::image::ImageReference;
 use cachewright_servers::catalog::{Engine, Version, VersionRange};
@@ -36,6 +37,9 @@ const HOST_SETTINGS: [(&str, &str); 12] = [
     (UNIXSOCKET, "clients connect over the network"),
     (USER, "declare ACL users under `users`; the container runs as the user of the image"),
 ];
+/// The directories that a container needs for itself, or that would show it much of its host.
+const SYSTEM_DIRS: [&str; 12] =
+    ["/", "/bin", "/data", "/etc", "/home", "/lib", "/root", "/run", "/tmp", "/usr", "/var", "/var/run"];
 /// The server commands that container.sh needs.
 const SCRIPT_COMMANDS: [&str; 3] = ["client", "cluster", "info"];
 /// The commands that container.sh also needs under Sentinel, to choose and announce a new primary.
@@ -48,7 +52,7 @@ pub(crate) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     // These are about the whole deployment, so one node is enough.
     if let Some(first) = nodes.first() {
         found.extend(
-            [version, sentinel_version, switchover, image, memory, sasl]
+            [version, sentinel_version, switchover, image, memory, sasl, certificates]
                 .into_iter()
                 .filter_map(|check| check(first)),
         );
@@ -168,6 +172,15 @@ fn memory(node: &AnyNode<'_>) -> Option<Diagnostic> {
         "a memory limit cannot be 0",
         "remove the limit; it is then derived from `maxmemory`",
     ))
+}
+
+fn certificates(node: &AnyNode<'_>) -> Option<Diagnostic> {
+    let dir = certificate_dirs(node).into_iter().find(|dir| SYSTEM_DIRS.contains(&dir.as_str()))?;
+    let title =
+        format!("on {}, certificates and keys cannot be directly in `{dir}`", node.platform().title());
+    let found =
+        unsupported(node.tls()?.span, title, "put them into a directory of their own, such as `/etc/tls`");
+    Some(found.note("the container mounts their whole directory, so that it sees a renewal"))
 }
 
 /// Only a custom image can have the configuration and the passwords of SASL.

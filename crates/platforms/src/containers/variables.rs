@@ -7,12 +7,9 @@ use cachewright_render::start_script::{Variables, assignments, list};
 use cachewright_render::{
     FileLocation, InstallPolicy, Renderer, WORLD_READABLE_MODE, client_binary, meet_address, scripts,
 };
-use cachewright_servers::names::{CLUSTER_CONFIG_FILE, DIR, REPLICA_PRIORITY, REQUIREPASS};
+use cachewright_servers::names::{CLUSTER_CONFIG_FILE, DIR, REQUIREPASS};
 
 use crate::client::{source, tls_options, uses_tls};
-
-/// The default of `replica-priority`.
-const DEFAULT_PRIORITY: i128 = 100;
 
 /// Adds the file for a server or sentinel. A memcached has no config, and gets no such file.
 pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
@@ -77,11 +74,7 @@ fn server_variables(
     let mut variables =
         vec![("login", user.unwrap_or_default().to_owned()), ("login_secret", source(password))];
     match &deployment.topology {
-        Topology::Standalone | Topology::Replicated { .. } => {}
-        Topology::Sentinel { .. } => {
-            let priority = config.number(REPLICA_PRIORITY).unwrap_or(DEFAULT_PRIORITY);
-            variables.push(("priority", priority.to_string()));
-        }
+        Topology::Standalone | Topology::Replicated { .. } | Topology::Sentinel { .. } => {}
         Topology::Cluster { shards } => {
             let others = deployment.nodes.iter().filter(|other| other.id != node.id);
             let members = list(others.map(|other| cluster_member(model, deployment, other)));

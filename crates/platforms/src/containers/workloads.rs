@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_model::sizing::footprint::{ContainerMemory, container_memory};
 use cachewright_model::spec::{SecretRef, Survives};
 use cachewright_model::{AnyNode, Deployment, HostId, Model, NodeId, NodeKind, ReadConfig};
-use cachewright_render::{Artifact, meet_address, memcached, required_files, scripts, sha256_hex};
+use cachewright_render::{
+    Artifact, certificate_dirs, meet_address, memcached, required_files, scripts, sha256_hex,
+};
 use cachewright_servers::names::{
     EXT_PATH, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
 };
@@ -59,6 +61,8 @@ pub(crate) struct Workload {
     survives: Option<&'static str>,
     /// Whether it is a standalone server or a memcached, which clients address one by one.
     is_standalone: bool,
+    /// Whether its servers connect to their peers by name. Those of a cluster use addresses.
+    dials_names: bool,
     /// The containers that start before it, and stop after it.
     waits_for: Vec<String>,
     pods: Vec<Pod>,
@@ -84,12 +88,16 @@ pub(crate) struct Secrets {
     /// The names of environment variables.
     pub variables: BTreeSet<String>,
     pub host_files: Vec<HostFile>,
+    /// The directories that are mounted whole, so that renewed certificates appear in them.
+    certificate_dirs: BTreeSet<String>,
 }
 
 /// A file that the spec names but does not render, such as a certificate.
 #[derive(Serialize)]
 pub(crate) struct HostFile {
     pub path: String,
+    dir: String,
+    name: String,
     /// Its key in a Kubernetes Secret.
     pub key: String,
     /// Whether that is the `container.tls-secret`, and not the Secret of the spec.
@@ -169,7 +177,7 @@ impl Secrets {
             };
         }
         let host_files = paths.into_iter().map(|path| HostFile::new(&nodes[0], path)).collect();
-        Secrets { variables, host_files }
+        Secrets { variables, host_files, certificate_dirs: nodes.iter().flat_map(certificate_dirs).collect() }
     }
 }
 
@@ -177,11 +185,15 @@ impl HostFile {
     /// A certificate or key comes from `container.tls-secret` if that is set. Any other file comes from the Secret of
     /// the spec.
     fn new(node: &AnyNode<'_>, path: String) -> Self {
-        match tls_files(node).into_iter().find(|(_, tls_path)| *tls_path == path) {
-            Some((key, _)) if node.container().is_some_and(|container| container.tls_secret.is_some()) => {
-                HostFile { key: key.to_owned(), path, is_in_tls_secret: true }
-            }
-            _ => HostFile { key: file_key(&path), path, is_in_tls_secret: false },
+        let has_tls_secret = node.container().is_some_and(|container| container.tls_secret.is_some());
+        let tls_file = tls_files(node).into_iter().find(|(_, tls_path)| has_tls_secret && *tls_path == path);
+        let (dir, name) = path.rsplit_once('/').unwrap_or_default();
+        HostFile {
+            dir: dir.to_owned(),
+            name: name.to_owned(),
+            is_in_tls_secret: tls_file.is_some(),
+            key: tls_file.map_or_else(|| file_key(&path), |(key, _)| key.to_owned()),
+            path,
         }
     }
 }
@@ -262,6 +274,7 @@ impl Workload {
             storage_class: container.and_then(|container| Some(container.storage_class.clone()?.value)),
             survives: largest_survived_failure(&served).map(Survives::name),
             is_standalone: !is_sentinel && first.deployment.is_standalone(),
+            dials_names: first.deployment.has_peers() && !first.deployment.in_cluster(),
             waits_for,
             pods,
             backup,

@@ -2,10 +2,10 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{AnyNode, EffectiveConfig, Model, ReadConfig, Service};
-use cachewright_render::handover::unit_hands_over;
+use cachewright_render::handover::{holds_back_replicas, unit_hands_over};
 use cachewright_render::{
     FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, UnitDirs, WORLD_READABLE_MODE,
-    number_setting, service_type, start_stamp,
+    has_certificates, number_setting, service_type, start_stamp,
 };
 use cachewright_servers::catalog::Modules;
 use cachewright_servers::names::{
@@ -47,6 +47,9 @@ struct ServerUnit<'a> {
     prepare: &'a str,
     /// The path of stop.sh, if the server switches over before it stops.
     hand_over: Option<String>,
+    /// Whether it cannot be promoted after a start until it has synced.
+    is_held: bool,
+    has_certificates: bool,
     /// The units of its sentinels on the same host.
     sentinel_units: Vec<String>,
     /// `ExecStart=`.
@@ -124,6 +127,8 @@ fn render_unit(
         shares_data: node.deployment.spec.shares_data_dir(),
         prepare: &script("start.sh")?,
         hand_over: if unit_hands_over(node) { Some(script("stop.sh")?) } else { None },
+        is_held: holds_back_replicas(node),
+        has_certificates: has_certificates(node),
         sentinel_units: sentinel_units(model, node),
         start: &format!("{} {conf_file}{sentinel_flag}", service.binary),
         dirs: layout

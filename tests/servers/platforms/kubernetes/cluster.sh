@@ -139,6 +139,12 @@ cluster.local:53 in-addr.arpa:53 {
     }
     $([ "$DNS_TTL" = 0 ] || echo "cache $DNS_TTL")
 }
+# The name of a pod that is gone ends up here, as it would at a resolver outside the cluster. This one never answers.
+svc:53 {
+    erratic {
+        drop 1
+    }
+}
 .:53 {
     template ANY ANY {
         rcode NXDOMAIN

@@ -7,6 +7,7 @@
 mod cluster;
 mod moving_data;
 mod release;
+mod year;
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -107,10 +108,11 @@ fn memcached_features() {
     });
 }
 
-/// As docs/tls.md says, a pod only gets the certificate of a renewed Secret when it restarts.
+/// A standalone server loads the certificate of a renewed Secret without a restart, and keeps it if the next one is broken.
 fn renewed_secret() {
     let release = Release::new("renewed");
-    let files = Certificates::generate();
+    let valid_until = Some(time::OffsetDateTime::now_utc() + time::Duration::days(2));
+    let files = Certificates::generate().issue(Terms { valid_until, ..Terms::default() });
     write_tls_secret(&release, &files);
     release.apply(&format!(
         "format = 1\nname = 'test'\nplatform = 'kubernetes'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
@@ -123,19 +125,20 @@ fn renewed_secret() {
     let options =
         format!("--cacert {} --cert {} --key {} --sni=127.0.0.1", files.ca_cert(), files.cert(), files.key());
     let drift = || release.cachewright(&format!("drift --user app {options}")).combined_output();
-    assert!(drift().contains("the certificate expires in 2 days"), "{}", drift());
+    assert!(drift().contains("expires"), "{}", drift());
 
-    files.renew_with(Terms::lasting());
-    write_tls_secret(&release, &files);
-    // A change of the pod makes the kubelet update its volumes at once. The files under `subPath` are left out.
-    release.kubectl("annotate pod cache-0 renewed=yes");
-    let renewed = std::fs::read_to_string(files.cert()).unwrap();
-    let has_new_file = || (release.exec("cache-0", "cat /tls/cert") == renewed).then_some(());
-    assert!(try_until(Duration::from_secs(15), has_new_file).is_none());
-
-    release.kubectl("rollout restart statefulset/cache");
-    release.settle();
-    assert!(drift().starts_with("no drift") && !drift().contains("expires"), "{}", drift());
+    let renew = |number: usize, terms: Terms, log: &str| {
+        write_tls_secret(&release, &files.issue(terms));
+        // A change of the pod makes the kubelet update its volumes at once.
+        release.kubectl(&format!("annotate --overwrite pod cache-0 renewal={number}"));
+        release.wait_for_output("logs cache-0", log);
+        assert!(drift().starts_with("no drift") && !drift().contains("expires"), "{}", drift());
+    };
+    renew(1, Terms::lasting(), "loading the renewed certificate");
+    let valid_until = Some(time::OffsetDateTime::now_utc() - time::Duration::days(1));
+    renew(2, Terms { valid_until, ..Terms::default() }, "the old certificate stays in use");
+    release.exec("cache-0", "sh /tmp/cachewright/container.sh ready");
+    assert_eq!(release.kubectl("get pod cache-0 --output=jsonpath={.status..restartCount}"), "0");
 }
 
 #[test]
