@@ -244,6 +244,9 @@ fn downtime_manual_steps_and_new_warnings_are_not_folded() {
 #[test]
 fn an_edit_that_takes_two_runs_is_refused_in_the_comment() {
     let team = Team::new();
-    team.run(r#"sed -i 's/\["b"]/["c"]/' staging.toml; echo 'data-dir = "/srv/cache"' >>staging.toml"#, 0);
+    team.run(
+        r#"sed -i 's/\["b"]/["c"]/' staging.toml; echo 'replication.password.env = "NEW"' >>staging.toml"#,
+        0,
+    );
     assert_snapshot!(team.run("cachewright diff --format markdown", 1));
 }

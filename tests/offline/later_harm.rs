@@ -107,7 +107,7 @@ $a config.slowlog-max-len = 64
 $a config.loglevel = "warning"
 $a config.repl-backlog-ttl = 0
 $a config.auto-aof-rewrite-percentage = 50
-$a data-dir = "/runner/sessions"
+/^auth/a data-dir = "/runner/sentinel"
 $a lints.security = "error"
 s/until = /reason = "later", &/
 $a lints.high-hz = "warn"
@@ -217,4 +217,21 @@ fn only_edits_that_weaken_a_sentinel_deployment_get_a_warning() {
 #[ignore = "is slow: run scripts/test"]
 fn only_edits_that_weaken_other_deployments_get_a_warning() {
     assert_table(CLUSTER_SPEC, CLUSTER_EDITS);
+}
+
+#[test]
+fn a_new_replica_that_nothing_holds_back_is_a_risk() {
+    let team = Team::new();
+    let start = "format = 1\nname = 'prod'\n\
+                 hosts = { a.address = '10.0.1.1', b.address = '10.0.1.2', c.address = '10.0.1.3' }\n\
+                 [sentinels.main]\nversion = '7.4'\nhosts = ['a', 'b', 'c']\nauth.password.env = 'PW'\n\
+                 [redis.kv]\nversion = '7.4'\ntopology = 'sentinel'\nsentinel = { set = 'main', quorum = 2 }\n\
+                 replication.password.env = 'PW'\ninitial-primary = 'a'\nreplicas = ['b']\n";
+    for (platform, is_risky) in [("files", true), ("compose", false)] {
+        let old = format!("platform = '{platform}'\n{start}");
+        team.write("old.toml", &old);
+        team.write("new.toml", &old.replace("['b']", "['b', 'c']"));
+        let found = warnings(&team, "old.toml", "new.toml");
+        assert_eq!(found.iter().any(|warning| warning.contains("without any keys")), is_risky, "{found:?}");
+    }
 }

@@ -86,7 +86,6 @@ pub(crate) struct Spec {
     pub(crate) modules: Vec<PathBuf>,
     /// Whether the user and the data directory are the defaults of its engine.
     pub(crate) has_package_defaults: bool,
-    pub(crate) data_dir: &'static str,
     /// More keys of the deployment.
     pub(crate) extra: String,
     /// The number at the end of the names of the secrets, as in `ADMIN_1`. Changing it rotates all passwords except
@@ -118,7 +117,6 @@ impl Spec {
             config: config.into_iter().map(|(name, value)| (name, value.to_owned())).collect(),
             modules: Vec::new(),
             has_package_defaults: false,
-            data_dir: "/var/lib/cache",
             extra: String::new(),
             secrets: 1,
         }
@@ -254,7 +252,7 @@ impl Spec {
         let data_dir = if self.has_package_defaults {
             String::new()
         } else {
-            format!("data-dir = \"{}\"\n", self.data_dir)
+            "data-dir = \"/var/lib/cache\"\n".to_owned()
         };
         if self.modules.is_empty() {
             return data_dir;

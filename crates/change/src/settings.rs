@@ -194,8 +194,7 @@ impl SettingComparison<'_> {
             ),
             // A derived path depends on the engine, the name and the port, so the user may not know that it changes.
             DIR if matches!(new.origin, ValueOrigin::Derived(..)) && change.hazard.is_some() => {
-                change.note("stop the server and move its files to the new path, or keep the old path with \
-                             `nodes.NAME.data-dir`")
+                change.note("to keep the old path, set `nodes.NAME.data-dir`")
             }
             DBFILENAME | APPENDFILENAME | CLUSTER_CONFIG_FILE
                 if [old, new].iter().any(|side| matches!(side.origin, ValueOrigin::Derived(..))) =>

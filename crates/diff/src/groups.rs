@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 use cachewright_change::memcached::PoolChange;
-use cachewright_change::risks::Harm;
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject};
+use cachewright_change::risks::{Harm, empty_promotion};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_diagnostic::pluralize;
 use cachewright_model::{AnyNode, Deployment, Model, Node, SLOT_COUNT, Slots, Topology, ValueOrigin};
 use cachewright_plan::moved_slots;
 
-use super::{Diff, ServerPair, declared_config};
+use super::{Diff, NodeDiff, ServerPair, declared_config};
 
 /// Adds the changes of all deployments that both specs have, except those in `skipped`. `diff` must already have the
 /// changes of the nodes.
@@ -43,6 +43,7 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
         if previous.nodes.iter().all(|node| is_removed(node, diff)) {
             changes.extend(access_changes((old, previous), (new, deployment)));
         }
+        changes.extend(empty_replica(deployment, diff));
         for change in changes {
             diff.deployments.push((name.clone(), change.with_span(Some(deployment.name.span))));
         }
@@ -56,6 +57,24 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
             diff.deployments.push((pool.name.value.clone(), change.with_span(Some(pool.name.span))));
         }
     }
+}
+
+/// Reports a server that starts without keys, and can be promoted like that. Under our units, the steps have this risk.
+fn empty_replica(deployment: &Deployment, diff: &Diff<'_>) -> Option<Change> {
+    if deployment.platform().has_units() {
+        return None;
+    }
+    let starts_empty = |entry: &&NodeDiff<'_>| {
+        let is_new =
+            |change: &Change| change.subject == Subject::Server && change.live == ComparedValue::Absent;
+        let is_emptied = |change: &Change| change.needs_restart() && !entry.node.saves_data();
+        std::ptr::eq(entry.node.deployment, deployment)
+            && entry.changes.iter().any(|change| is_new(change) || is_emptied(change))
+    };
+    let warning = diff.nodes.iter().filter(starts_empty).find_map(|entry| empty_promotion(&entry.node))?;
+    let wanted = ComparedValue::Text("a replica starts empty".to_owned());
+    let change = Change::new(Subject::Data, ChangeClass::Changed, wanted, ComparedValue::Unknown);
+    Some(change.risky(Hazard::new([Risk::DataLoss], warning)))
 }
 
 /// Whether the edit removes a node of the old spec. Those are the only old nodes that a diff refers to.

@@ -71,7 +71,6 @@ mod versions;
 
 use std::collections::BTreeSet;
 
-use cachewright_change::risks::can_restart_without_files;
 use cachewright_change::{Change, ChangeClass, Subject, backup, config, order, safeguards};
 use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
@@ -80,7 +79,7 @@ use cachewright_model::{AnyNode, Backup, Model, NoSecrets, ReadConfig, ServerCon
 pub use cachewright_plan::DiffSide;
 use cachewright_plan::same_servers;
 use cachewright_servers::catalog::Target;
-use cachewright_servers::names::{BIND, DIR};
+use cachewright_servers::names::BIND;
 
 pub(crate) use self::existing::diff_existing;
 pub use self::findings::{FindingState, Findings};
@@ -285,11 +284,6 @@ impl<'a, 'm> ServerPair<'a, 'm> {
         for change in &mut changes {
             // `NotInSpec` is for running servers. In an edit, removing a setting is a change like any other.
             change.class = ChangeClass::Changed;
-            // A new data directory loses nothing if each node copies its data from a primary.
-            if change.is_setting(DIR) && can_restart_without_files(self.nodes[1]) {
-                change.hazard = None;
-                change.note = None;
-            }
             // The new version has another default, so suggest the line that keeps the old value.
             if let Subject::Default(name) = &change.subject {
                 change.action = versions::keep_default(name, self.targets.each_ref());

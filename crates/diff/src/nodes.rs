@@ -114,7 +114,8 @@ pub(super) fn leave_to_new_server(node: &AnyNode<'_>, changes: &mut Vec<Change>)
         changes.retain(|change| change.subject != Subject::Data);
         for change in changes.iter_mut().filter(|change| change.is_setting(DIR)) {
             change.hazard = None;
-            change.note = None;
+            change.note =
+                Some("the new server copies the keys into this directory, and the old one stays".to_owned());
         }
     }
     for change in changes.iter_mut().filter(|change| matches!(change.action, Some(Action::Commands(_)))) {

@@ -5,11 +5,8 @@
 
 use std::fmt;
 
-use cachewright_change::Subject;
-use cachewright_servers::names::DIR;
-
 use self::ChangeKind::{
-    DataDir, Engine, NewServers, PeerLogins, RemovedSentinels, RemovedServers, Takeover, Tls, Version,
+    Engine, NewServers, PeerLogins, RemovedSentinels, RemovedServers, Takeover, Tls, Version,
 };
 use super::group::{Group, Member, Status};
 use super::step::Blocker;
@@ -18,12 +15,11 @@ use super::{Planner, Unpredictable};
 
 /// The pairs that one replicated deployment or cluster cannot get in one run, each in the order that we suggest.
 /// docs/apply-reference.md has the same table.
-const TWO_RUNS: [(ChangeKind, ChangeKind); 10] = [
-    // The switch changes all servers at once, and stops all sentinels. It needs the units and directories of the spec.
+const TWO_RUNS: [(ChangeKind, ChangeKind); 8] = [
+    // The switch changes all servers at once, and stops all sentinels. It needs the units of the spec.
     (RemovedSentinels, Tls),
     (Engine, Tls),
     (Takeover, Tls),
-    (DataDir, Tls),
     // The order of the switch depends on the version.
     (Version, Tls),
     // Only a replica that restarts on the other engine has its keys compared with its primary's.
@@ -32,8 +28,6 @@ const TWO_RUNS: [(ChangeKind, ChangeKind); 10] = [
     (PeerLogins, RemovedServers),
     (Tls, RemovedServers),
     (Engine, RemovedServers),
-    // A server fills its new directory from its peers.
-    (DataDir, RemovedServers),
 ];
 
 /// The kinds of change that [`TWO_RUNS`] has rules for. The text continues "the spec …".
@@ -51,8 +45,6 @@ pub(crate) enum ChangeKind {
         to_string = "moves servers or sentinels to new systemd units (as for a takeover, a new name or a new `port`)"
     )]
     Takeover,
-    #[strum(to_string = "changes the data directory")]
-    DataDir,
     #[strum(to_string = "adds or moves servers")]
     NewServers,
     /// Only those that still run count, so a dead host can be replaced in any run.
@@ -67,26 +59,14 @@ pub(crate) enum ChangeKind {
 pub struct TwoRuns {
     pub(crate) first: ChangeKind,
     pub(crate) second: ChangeKind,
-    caveat: Option<Caveat>,
-}
-
-/// An edit whose kinds of change may follow from other keys than [`ChangeKind::spec_keys`], so that the usual advice would
-/// not split it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
-enum Caveat {
-    /// A standalone server with TLS gets TLS between servers with its first replica.
-    #[strum(to_string = "The server must stay standalone in the first run")]
-    FirstReplica,
-    /// The default data directory is named after `port`, also if only `tls.port` is open.
-    #[strum(
-        to_string = "If the servers keep a `tls.port`, and `port` changes their directory, put off only the new `port`"
-    )]
-    NewPort,
+    /// A standalone server with TLS gets TLS between servers with its first replica, so putting off only its `tls`
+    /// settings would not split the edit.
+    adds_first_replica: bool,
 }
 
 impl fmt::Display for TwoRuns {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let TwoRuns { first, second, caveat } = self;
+        let TwoRuns { first, second, adds_first_replica } = self;
         let keys = second.spec_keys();
         write!(
             f,
@@ -96,8 +76,8 @@ impl fmt::Display for TwoRuns {
         if *second == RemovedServers {
             f.write_str(". Servers that are down can leave in the first run")?;
         }
-        if let Some(caveat) = caveat {
-            write!(f, ". {caveat}")?;
+        if *adds_first_replica {
+            f.write_str(". The server must stay standalone in the first run")?;
         }
         if *first == PeerLogins {
             f.write_str(". If the hosts that leave must not see the new password, swap the two edits")?;
@@ -115,7 +95,6 @@ impl ChangeKind {
             Version => "version",
             Engine => "engine and version",
             Takeover => "names",
-            DataDir => "`data-dir`",
             NewServers | RemovedServers | RemovedSentinels => {
                 "list of servers (their number, hosts and ports)"
             }
@@ -153,7 +132,6 @@ impl RestartReason {
             RestartReason::Version { from, to } if from.engine != to.engine => Some(Engine),
             RestartReason::Version { .. } => Some(Version),
             RestartReason::Takeover(_) => Some(Takeover),
-            RestartReason::Changed(Subject::Setting(name)) if name == DIR => Some(DataDir),
             _ => None,
         }
     }
@@ -177,18 +155,9 @@ impl Planner<'_> {
         let pair = TWO_RUNS.into_iter().find(|&(first, second)| self.makes(first) && self.makes(second));
         let Some((first, second)) = pair else { return Ok(()) };
         let nodes = self.names(|member| second.affects_server(self.group(), member));
-        let caveat = self.caveat(first, second);
-        Err(self.block_all(nodes, Blocker::TwoRuns(TwoRuns { first, second, caveat })))
-    }
-
-    fn caveat(&self, first: ChangeKind, second: ChangeKind) -> Option<Caveat> {
-        let group = self.group();
-        let old_servers = group.members.iter().filter(|member| !is_added(group, member)).count();
-        match (first, second) {
-            (_, Tls) if old_servers == 1 && self.makes(NewServers) => Some(Caveat::FirstReplica),
-            (DataDir, RemovedServers) if self.makes(Takeover) => Some(Caveat::NewPort),
-            _ => None,
-        }
+        let old_servers = self.names(|member| !is_added(self.group(), member)).len();
+        let adds_first_replica = second == Tls && old_servers == 1 && self.makes(NewServers);
+        Err(self.block_all(nodes, Blocker::TwoRuns(TwoRuns { first, second, adds_first_replica })))
     }
 
     fn makes(&self, kind: ChangeKind) -> bool {

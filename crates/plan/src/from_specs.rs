@@ -168,6 +168,10 @@ impl<'m> Edit<'m> {
             listeners: old.config().and_then(|config| Listeners::from_config(&config)),
             ..OnHost::default()
         };
+        let old_dir = NodeLayout::new(self.old, old).data_dir;
+        if old.platform().has_units() && old_dir != NodeLayout::new(self.new, &node).data_dir {
+            on_host.other_data_dir = old_dir;
+        }
         if self.old.name != self.new.name && old.platform().has_units() {
             on_host.other_spec = Some(self.old.name.clone());
         }

@@ -6,6 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_change::Risk;
+use cachewright_change::risks::empty_promotion;
 use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::BackupPolicy;
 use cachewright_model::peers::Address;
@@ -16,7 +18,7 @@ use cachewright_servers::names::{
 
 use super::BackupTimer;
 use super::DataFiles;
-use super::step::Transfer;
+use super::step::{Transfer, Warning};
 use super::work::Work;
 use crate::jobs::slot_moves::{DataSize, Evictable, Memory};
 
@@ -81,10 +83,8 @@ pub struct Member {
     pub other_spec: Option<String>,
     /// Whether it has never run, and has no data.
     pub is_new: bool,
-    /// Whether its data directory has old files from before the server was removed, or was moved to another directory.
+    /// Whether its data directory has old files from before the server was removed.
     pub has_abandoned_files: bool,
-    /// Whether the working file in its data directory makes it a replica.
-    pub has_saved_primary: bool,
     pub status: Status,
     /// Whether it is unresponsive because it rejects our connection, certificate or login.
     pub refuses_us: bool,
@@ -105,6 +105,8 @@ pub struct Member {
     pub evictable: Evictable,
     /// Whether it has `replica-announced no`, in the spec or on the server. Sentinels then do not list it, but can promote it.
     pub is_unlisted: bool,
+    /// See [`empty_promotion`].
+    pub empty_promotion: Option<&'static str>,
     /// Whether it has `replica-read-only no`, in the spec or on the server.
     pub takes_writes_as_replica: bool,
     /// Whether the spec has it standalone, but it is a replica that sentinels still monitor.
@@ -116,8 +118,6 @@ pub struct Member {
     pub data: Data,
     /// Whether this run has kept a snapshot of its data. One from an earlier run may be of any age.
     pub has_snapshot: bool,
-    /// Whether the spec has the data directory that it runs in.
-    pub keeps_data_dir: bool,
     /// Whether it starts with the settings of a migration to another engine.
     pub is_migrating: bool,
     /// Whether this run has found its keys equal to its primary's.
@@ -303,6 +303,7 @@ impl Member {
             is_declared: true,
             wanted_backups: node.deployment.backup_policy_of(node.node).cloned(),
             is_unlisted: is_off(REPLICA_ANNOUNCED),
+            empty_promotion: empty_promotion(node),
             takes_writes_as_replica: is_off(REPLICA_READ_ONLY),
             wanted_priority: number(REPLICA_PRIORITY).unwrap_or_default(),
             min_replicas: number(MIN_REPLICAS_TO_WRITE).unwrap_or_default(),
@@ -456,6 +457,12 @@ impl Group {
         let data = &self.member(primary)?.data;
         let bytes = data.dataset_size.saturating_mul(replicas as u64);
         (data.has_keys && bytes > 0).then_some(Transfer::FullSync { bytes })
+    }
+
+    /// The risk of a step after which `replica` lacks the keys of `primary` until it has synced.
+    pub(super) fn risk_of_empty_replica(&self, replica: &str, primary: &str) -> Option<Warning> {
+        let reason = self.member(replica)?.empty_promotion?;
+        self.member(primary)?.data.has_keys.then(|| Warning::new(Risk::DataLoss, reason))
     }
 
     /// Whether the running servers have the data: a primary with keys, or in a cluster an owner for each slot.

@@ -256,6 +256,14 @@ pub enum Blocker {
          keys with `cachewright restore --from`"
     )]
     ClusterMode,
+    /// Holds the lines of the spec that keep the directories.
+    #[error(
+        "a server that exists cannot get another data directory, because it would start without its keys: set {} in its \
+         deployment. With another engine, also keep its `service.user`. For another disk or path, see `cachewright \
+         explain rollout#another-disk`",
+        .0.join(", ")
+    )]
+    NewDataDir(Vec<String>),
     #[error("{0}")]
     Certificate(CertificateFault),
     #[error("{0}")]

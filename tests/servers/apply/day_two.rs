@@ -270,27 +270,6 @@ fn heavy_the_way_back_from_an_upgrade_works_as_printed() {
     }
 }
 
-#[test]
-#[ignore = "needs servers, and is heavy: run scripts/test --faults"]
-fn heavy_an_interrupted_upgrade_into_a_new_data_dir_is_undone() {
-    let mut site = Site::local(Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Cluster));
-    site.writer().finish();
-    let keys = site.key_count();
-    let old = site.spec.clone();
-    site.spec.server = newest(Engine::Redis);
-    site.spec.data_dir = "/srv/new";
-    // The new primary now has its role in the new directory, and the old primary in the old one.
-    interrupt_after(&site, &["apply", "--yes", "--accept=irreversible,lockout"], "switch the primary");
-
-    for node in site.addresses("cache").keys() {
-        site.crash(node);
-    }
-    shell(&format!("find {} -name restore.sh -print0 | xargs -0 -n 1 sh", site.path("").display()));
-    site.spec = old;
-    site.apply("unchecked,data-loss");
-    assert_eq!(site.key_count(), keys);
-}
-
 /// Runs a script as root on the host with this number.
 #[track_caller]
 fn on_host(site: &Site, number: usize, script: &str) -> String {

@@ -139,14 +139,6 @@ fn long_run_a_cluster_grows_and_shrinks_as_root() {
     assert_eq!(count_lines_on_all_hosts(&site, "pgrep -u redis || true"), 6);
     assert_eq!(count_lines_on_all_hosts(&site, "ls /var/lib/cache"), 8);
 
-    // The nodes take their IDs along to a new data directory.
-    let ids = |site: &Site| -> Vec<String> {
-        site.addresses("cache").keys().map(|node| site.query(node, "CLUSTER MYID")).collect()
-    };
-    let old_ids = ids(&site);
-    site.spec.data_dir = "/var/lib/other";
-    site.apply("");
-    assert_eq!(ids(&site), old_ids);
     writer.finish_after_fault();
     // Each of the six remaining nodes has its secrets file and its working file.
     assert_eq!(count_lines_on_all_hosts(&site, "grep -rl password-of- /var/lib /etc || true"), 12);
@@ -252,5 +244,7 @@ fn edits_that_the_host_would_fail_are_refused_first_as_root() {
     site.spec.tls = None;
     assert_refused(&site.run(&["plan"]), "needs port 6379, but other.service listens there");
     site.spec = Spec { server: newest(Engine::Valkey), ..spec };
+    assert_refused(&site.run(&["plan"]), "set `nodes.h1.data-dir = \"/var/lib/redis/cache-6379\"`");
+    site.spec.extra = "data-dir = '/var/lib/redis/cache-6379'".to_owned();
     assert_refused(&site.run(&["plan"]), "the user valkey cannot write to /var/lib/redis/cache-6379");
 }

@@ -134,7 +134,7 @@ fn migrate(mut site: Site) {
 fn heavy_redis_moves_to_valkey_under_a_writer() {
     in_parallel([redis("7.4"), redis("8.8")], |server| {
         migrate(Site::local(if server.version < redis("8.8").version {
-            Spec { has_package_defaults: true, ..Spec::new(server, Topology::Cluster) }
+            Spec::new(server, Topology::Cluster)
         } else {
             Spec { persists: true, ..Spec::new(server, Topology::Sentinel) }
         }));
@@ -148,7 +148,7 @@ fn long_run_more_versions_and_topologies_move_to_valkey() {
     for spec in [
         Spec { persists: true, ..Spec::new(redis("7.4"), Topology::Cluster) },
         Spec { persists: true, ..Spec::new(redis("7.4"), Topology::Sentinel) },
-        Spec { has_package_defaults: true, ..Spec::new(newest, Topology::Sentinel) },
+        Spec::new(newest, Topology::Sentinel),
         Spec::new(redis("7.2"), Topology::Replicated),
     ] {
         migrate(Site::local(spec));
@@ -157,9 +157,8 @@ fn long_run_more_versions_and_topologies_move_to_valkey() {
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults --long"]
-fn long_run_a_migration_returns_and_then_succeeds_with_another_user_as_root() {
-    let spec =
-        Spec { has_package_defaults: true, persists: true, ..Spec::new(redis("8.8"), Topology::Sentinel) };
+fn long_run_a_migration_returns_and_then_succeeds_as_root() {
+    let spec = Spec { persists: true, ..Spec::new(redis("8.8"), Topology::Sentinel) };
     let mut site = Site::on_hosts(spec, 3);
     site.apply("");
     expect_failed_migration(&mut site);

@@ -97,12 +97,11 @@ fn a_server_leaves_no_password_behind_and_returns_with_its_keys() {
     first.set("masterauth", "{ env = \"APP\" }");
     let mut site = Site::local(first.clone());
     let () = site.query("h1", "SET key value");
-    let edits: [fn(&mut Spec); 3] = [
+    let edits: [fn(&mut Spec); 2] = [
         |spec| {
             spec.hosts = vec![2];
             spec.extra = "[hosts.h1]\naddress = \"10.0.0.1\"".to_owned();
         },
-        |spec| spec.data_dir = "/srv/moved",
         |spec| spec.extra = "data-dir-shared = true".to_owned(),
     ];
     for edit in edits {

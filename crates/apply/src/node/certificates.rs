@@ -124,7 +124,7 @@ impl DeclaredNode<'_> {
         }
         let recorded = self.read_loaded_certificates(host)?;
         let lacks_working_file = || self.layout.working_file().is_some_and(|path| self.read(&path).is_none());
-        // The server still runs in another directory. The restart that moves it will load the files, so no reload is
+        // The server still runs on a working file in another directory. Its restart will load the files, so no reload is
         // due.
         if recorded.is_none() && state == UnitState::Active && lacks_working_file() {
             return Ok(Some(self.certificates.on_disk.clone()));

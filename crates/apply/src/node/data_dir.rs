@@ -16,7 +16,8 @@ use cachewright_servers::names::{
 use cachewright_servers::text::conf::ConfDoc;
 
 use super::DeclaredNode;
-use super::secrets::install_dir_of;
+use super::inspect::WORKING_FILE_MARKER;
+use super::secrets::{install_dir_of, service_of_old_unit, working_file_of};
 use super::secrets_file::SECRETS_FILE;
 use super::working_file::{WORKING_FILES, is_working_file};
 use crate::host::{Host, HostError};
@@ -62,6 +63,29 @@ impl DeclaredNode<'_> {
         let work_dirs =
             [dir.clone(), format!("{dir}/{}{}", DeploymentSpec::WORK_DIR_PREFIX, self.node.node.port)];
         work_dirs.iter().flat_map(|dir| WORKING_FILES.map(|name| format!("{dir}/{name}"))).collect()
+    }
+
+    /// The data directory in which one of our units has run, if this node has another one.
+    pub(crate) fn other_data_dir(
+        &self,
+        host: &dyn Host,
+        unit_text: &str,
+    ) -> Result<Option<String>, HostError> {
+        let Some(working_file) = working_file_of(unit_text) else { return Ok(None) };
+        let Some((mut dir, _)) = working_file.rsplit_once('/') else { return Ok(None) };
+        if let Some((shared, name)) = dir.rsplit_once('/')
+            && name
+                .strip_prefix(DeploymentSpec::WORK_DIR_PREFIX)
+                .is_some_and(|port| port.parse::<u16>().is_ok())
+        {
+            dir = shared;
+        }
+        if self.layout.data_dir.as_deref() == Some(dir) {
+            return Ok(None);
+        }
+        // Until the first start, a mistake in the path can be corrected.
+        let text = host.read(&service_of_old_unit(unit_text, self), &[&working_file])?.pop().flatten();
+        Ok(text.is_some_and(|text| text.starts_with(WORKING_FILE_MARKER)).then(|| dir.to_owned()))
     }
 
     /// Whether no process has the node's data directory as its working directory.

@@ -96,14 +96,14 @@ impl DeclaredNode<'_> {
         };
 
         // The unit is the last of the files.
-        let unit_file = found.last().cloned().flatten();
-        let is_installed = unit_file.is_some();
+        let unit_text = found.last().and_then(Option::as_deref).map(String::from_utf8_lossy);
+        let is_installed = unit_text.is_some();
         // The installed unit names another working file than the spec does.
-        let has_moved = self
-            .layout
-            .working_file()
-            .zip(unit_file)
-            .is_some_and(|(path, unit)| !String::from_utf8_lossy(&unit).contains(&path));
+        let has_moved = unit_text.as_ref().is_some_and(|text| !text.contains(&working_path));
+        let other_data_dir = match &unit_text {
+            Some(text) => self.other_data_dir(host, text)?,
+            None => self.inherited_data_dir.clone(),
+        };
         // A server of ours once ran in this directory, but neither the installed unit nor any process uses it now.
         let has_abandoned_files = (has_moved || !is_installed)
             && self.has_run_here(working_file.as_deref(), has_data)
@@ -138,6 +138,7 @@ impl DeclaredNode<'_> {
             has_abandoned_files: has_abandoned_files && data_dir_error.is_none(),
             has_saved_data: has_saved_data || data_dir_error.is_some(),
             data_dir_error,
+            other_data_dir,
             has_unsaved_writes: has_saved_data && self.has_unsaved_note(),
             snapshot_offset: if has_saved_data { self.snapshot_offset(host, &data_files) } else { None },
             files: data_files,
@@ -162,7 +163,7 @@ impl DeclaredNode<'_> {
         })
     }
 
-    /// The working file that the server runs on. If the spec has a new data directory, only the installed unit names that
+    /// The working file that the server runs on. If the spec has it in another directory, only the installed unit names that
     /// file, or after an interrupted run the previous unit. Empty if there is none.
     pub(crate) fn current_working_file(&self) -> ConfDoc {
         let NodeLayout { install_dir, unit, .. } = &self.layout;

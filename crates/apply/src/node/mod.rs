@@ -87,6 +87,8 @@ pub(crate) struct DeclaredNode<'m> {
     pub(crate) other_spec: Option<String>,
     /// How to connect to the old unit of ours that ran on its port when the run began.
     pub(crate) inherited_transport: Option<Transport>,
+    /// The data directory of an old unit on its port, if the spec has another one.
+    pub(crate) inherited_data_dir: Option<String>,
     /// Whether the new files have already passed the check for a restart that was then postponed. The check is not
     /// repeated, because on a slow host it would make the next observation too old as well.
     pub(crate) is_restart_postponed: AtomicBool,
@@ -125,6 +127,7 @@ impl<'m> DeclaredNode<'m> {
             owns_port: false,
             other_spec: None,
             inherited_transport: None,
+            inherited_data_dir: None,
             is_restart_postponed: AtomicBool::new(false),
             stamp: start_stamp(model, &node),
         }
@@ -161,13 +164,6 @@ impl<'m> DeclaredNode<'m> {
     /// The spec's `cluster-config-file`: an absolute path, or one in the data directory.
     pub(crate) fn cluster_file(&self) -> &str {
         self.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE)).unwrap_or("nodes.conf")
-    }
-
-    /// The absolute path of [`Self::cluster_file`].
-    pub(crate) fn cluster_file_path(&self) -> Option<String> {
-        let file = self.cluster_file();
-        let dir = self.layout.data_dir.as_ref()?;
-        Some(if file.starts_with('/') { file.to_owned() } else { format!("{dir}/{file}") })
     }
 
     /// The path of one of our own files, such as the working file.

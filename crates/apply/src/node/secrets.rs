@@ -149,7 +149,7 @@ pub(super) fn install_dir_of(unit_text: &str) -> Option<String> {
 }
 
 /// Only a unit's own user can read its data directory, and that of another engine has another name.
-fn service_of_old_unit(unit_text: &str, heir: &DeclaredNode<'_>) -> Service {
+pub(super) fn service_of_old_unit(unit_text: &str, heir: &DeclaredNode<'_>) -> Service {
     let mut service = heir.service().clone();
     if let Some(user) = command_line(unit_text, "User").pop() {
         service.user = user;
@@ -274,7 +274,7 @@ impl NodeSecrets {
             let [vars, users, unit_text] =
                 [0, 1, 2].map(|index| String::from_utf8_lossy(files[index].as_deref().unwrap_or_default()));
 
-            // The spec may have another data directory than this unit.
+            // The spec may have its working file in another directory than this unit.
             let mut in_other_dir = Secrets::new();
             if let Some(path) = working_file_of(&unit_text).filter(|path| Some(path.as_str()) != working_file)
             {

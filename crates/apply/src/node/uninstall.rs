@@ -14,7 +14,7 @@ use super::secrets::{install_dir_of, working_file_of};
 use super::{DeclaredNode, PRIVATE_MODE};
 use crate::host::{Deadline, Host, HostError, HostFile, command_line};
 
-/// In a node's install directory, the texts of its units from before and after a move to another data directory.
+/// In a node's install directory, the texts of its units from before and after a move of its working file.
 const MOVES_FILE: &str = ".moves";
 /// Nothing depends on when a stopped unit is removed, so this only has to outlast a slow connection.
 const REMOVAL_TERM: Duration = Duration::from_mins(1);

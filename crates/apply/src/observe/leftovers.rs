@@ -45,6 +45,9 @@ pub(super) fn inherit_from_old_units(fleet: &mut Fleet<'_>) -> Result<(), Error>
             if old.transport.is_some() {
                 node.inherited_transport.clone_from(&old.transport);
             }
+            node.inherited_data_dir = node
+                .other_data_dir(&*old.host, &old.text)
+                .map_err(|error| Error::unreachable(&old.address, &error))?;
         }
     }
     Ok(())

@@ -8,7 +8,7 @@ use cachewright_model::peers::{Endpoint, PeerCredentials};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{SecretSource, ServerConfig};
 use cachewright_plan::{Operation, Step, UnitState};
-use cachewright_servers::names::{ACLFILE, APPENDONLY, DIR};
+use cachewright_servers::names::{ACLFILE, APPENDONLY};
 
 use crate::fleet::Fleet;
 use crate::host::{Host, HostError};
@@ -104,10 +104,9 @@ fn check_node(
         ));
     }
 
-    // `start.sh` refuses a new `appendonly` until the running server has that value too, unless the data directory
-    // changes as well. Each restart is checked again later.
-    let changes_aof =
-        changes_setting(fleet, &group, name, APPENDONLY) && !changes_setting(fleet, &group, name, DIR);
+    // `start.sh` refuses a new `appendonly` until the running server has that value too. Each restart is checked again
+    // later.
+    let changes_aof = changes_setting(fleet, &group, name, APPENDONLY);
     let has_all_secrets = node.secret_references().len() == node.secrets.wanted.len();
     // A trial start would only repeat a problem with the host or a missing secret.
     if found.is_empty() && has_all_secrets && !changes_aof && !loses_files {

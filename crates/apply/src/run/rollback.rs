@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_change::{Risk, Subject};
+use cachewright_change::Risk;
 use cachewright_live::Masked;
 use cachewright_model::ReadConfig;
-use cachewright_plan::{Operation, RestartReason, Step};
-use cachewright_servers::names::{DIR, LOGFILE};
+use cachewright_plan::{Operation, Step};
+use cachewright_servers::names::LOGFILE;
 
 use crate::HostProblem;
 use crate::fleet::Fleet;
@@ -142,9 +142,8 @@ fn start_as_before(
     has_previous_files: bool,
 ) -> bool {
     let reasons = if let Operation::Restart(reasons) = &step.operation { &reasons[..] } else { &[] };
-    let keeps_data_dir = !reasons.contains(&RestartReason::Changed(Subject::Setting(DIR.to_owned())));
     // The new server may have changed the data files.
-    if keeps_data_dir && step.has_risk(Risk::Irreversible) {
+    if step.has_risk(Risk::Irreversible) {
         return false;
     }
     // `return_replicas` starts such a node, with the files of the old engine.
@@ -154,7 +153,7 @@ fn start_as_before(
     }
     match replaced_unit(reasons) {
         // `start.sh` renames data files, and the old unit would not rename them back.
-        Some(_) if keeps_data_dir && step.has_risk(Risk::DataLoss) => false,
+        Some(_) if step.has_risk(Risk::DataLoss) => false,
         Some(old_unit) => node.start_replaced_unit(host, old_unit).is_ok(),
         None => has_previous_files && host.start(&node.layout.unit, None, None).is_ok(),
     }

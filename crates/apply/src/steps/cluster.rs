@@ -1,17 +1,14 @@
 //! Changes the members of a cluster, and gives them their first slots.
 
 use cachewright_live::ClientError;
-use cachewright_model::{ReadConfig, Slots};
-use cachewright_plan::{Group, GroupKind, Member, ObservedNode};
-use cachewright_servers::names::{CLUSTER_CONFIG_FILE, DIR};
+use cachewright_model::Slots;
+use cachewright_plan::{Group, GroupKind, Member};
 
 use super::gossip::meet_command;
 use crate::fleet::Fleet;
 use crate::fleet::addresses::node_id;
 use crate::fleet::error::StepError;
 use crate::fleet::send::send;
-use crate::host::{Host, HostFile};
-use crate::node::DeclaredNode;
 
 /// How many nodes introduce themselves to a new one. The others learn of it by gossip, which takes seconds.
 const MAX_INTRODUCTIONS: usize = 16;
@@ -26,36 +23,6 @@ pub(super) fn leave_shard(
 ) -> Result<(), StepError> {
     fleet.confirm_roles(group, group.member(name).and_then(Member::primary))?;
     send(fleet, group, name, command)
-}
-
-/// Gives a node its cluster file in a new data directory. Call this right before the node restarts there.
-///
-/// Without that file, the node would come back with a new ID and outside its shard, but the plan counts on it for the
-/// switchover of its primary.
-pub(super) fn copy_cluster_file(
-    fleet: &Fleet<'_>,
-    group: &Group,
-    node: &DeclaredNode<'_>,
-    host: &dyn Host,
-) -> Result<(), StepError> {
-    let name = &node.node.id().0;
-    let unknown = || StepError::UnknownDataFiles(name.clone());
-    let running = fleet.observed(&group.name, name).and_then(ObservedNode::config).ok_or_else(unknown)?;
-    let path = node.cluster_file_path().ok_or_else(unknown)?;
-    // Such a path does not depend on the data directory.
-    if node.cluster_file().starts_with('/') {
-        return Ok(());
-    }
-
-    let old_path = running.text(DIR).zip(running.text(CLUSTER_CONFIG_FILE));
-    let bytes = match old_path.and_then(|(dir, file)| node.read(&format!("{dir}/{file}"))) {
-        Some(bytes) => bytes,
-        // Redis 6 does not report the name of the file, and the file may belong to another user. `CLUSTER NODES` has the
-        // same format, but lacks the shard IDs and the epoch of the last vote.
-        None => fleet.client(&group.name, name)?.query_strings(&["CLUSTER", "NODES"])?.concat().into_bytes(),
-    };
-    let file = HostFile { path, mode: 0o600, bytes };
-    Ok(file.write_with_dir(host, node.service())?)
 }
 
 /// Introduces the new node `name` to the other nodes of its cluster.

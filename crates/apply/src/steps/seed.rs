@@ -5,7 +5,7 @@ use cachewright_model::{NodeKind, ReadConfig};
 use cachewright_plan::{Group, GroupKind, ObservedNode};
 use cachewright_servers::names::{
     APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_DATABASES, DATABASES, DBFILENAME,
-    DIR, SAVE,
+    SAVE,
 };
 use cachewright_servers::text::conf::write_directive;
 
@@ -33,14 +33,9 @@ pub(crate) fn seed(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Option<String>
     let on_host = server.on_host.as_ref()?;
     let group = fleet.group(&server.group)?;
 
-    // A server keeps its state if its data directory stays the same. A sentinel always does, or the others would
-    // remember its old ID for ever.
-    let keeps_state = node.node.deployment.is_sentinel()
-        || server.config().and_then(|config| config.text(DIR)) == node.layout.data_dir;
-    // With the same data directory, this means that `data-dir-shared` was turned on or off.
-    let moves_working_file = keeps_state
-        && server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))
-            != node.layout.work_dir.as_deref();
+    // `data-dir-shared` was turned on or off, or a sentinel has a new directory.
+    let moves_working_file = server.config_file().and_then(|path| Some(path.rsplit_once('/')?.0))
+        != node.layout.work_dir.as_deref();
     // As in a takeover, the server must keep its role, and find the data files that it has now.
     if (on_host.foreign_unit.is_some() || moves_working_file) && group.member(&server.name)?.is_running() {
         return seed_from_running_server(node, server, group);

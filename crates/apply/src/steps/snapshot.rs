@@ -70,18 +70,10 @@ pub(super) fn keep_snapshot(
         // Redis 6 does not report it. If the spec has another name than the server, the copy fails.
         None => node.cluster_file().to_owned(),
     };
-    // If the data directory changes with the upgrade, the way back leads to the old one.
-    let working_file = if node.layout.data_dir.as_ref() == Some(&data_dir) {
-        node.layout.working_file()
-    } else {
-        server.config_file().map(str::to_owned)
-    };
-    let working_file = working_file.ok_or_else(unknown)?;
-    let new_nodes = node.cluster_file_path().ok_or_else(unknown)?;
+    let working_file = node.layout.working_file().ok_or_else(unknown)?;
     // The shell assignments at the top of `restore.sh`.
-    let variables =
-        [("data", &data_dir), ("working", &working_file), ("snapshot", &dir), ("new_nodes", &new_nodes)]
-            .map(|(name, value)| shell::quote(value).map(|value| format!("{name}={value}\n")));
+    let variables = [("data", &data_dir), ("working", &working_file), ("snapshot", &dir)]
+        .map(|(name, value)| shell::quote(value).map(|value| format!("{name}={value}\n")));
     let variables = variables.into_iter().collect::<Result<String, _>>().map_err(|_| unknown())?;
 
     // One connection for both files: after a long save, the observation is too old for a new one.
@@ -93,7 +85,7 @@ pub(super) fn keep_snapshot(
     {
         save(fleet, &mut client, group, name, SaveKind::AppendOnlyFile, console)?;
     }
-    // This also creates the new data directory, if there is one.
+    // This also creates the directory of the working file, which is new after a takeover.
     node.renew_at_next_start(host)?;
     // A server without snapshots would load this one at every start, however old it is.
     let original = if config.saves_snapshots() == Some(false) { "remove" } else { "keep" };
@@ -132,7 +124,7 @@ pub(crate) fn check_access(
         Ok(_) => Ok(None),
         Err(HostError::Failed(_)) => Ok(Some(format!(
             "{}: the user {} cannot write to {dir}, so no snapshot can be kept before the upgrade: set `service.user` to \
-             the user that the server has now, and keep its `data-dir`",
+             the user that the server has now",
             node.node.name(),
             node.service().user
         ))),
@@ -232,7 +224,7 @@ mod tests {
             let line = format!("id 127.0.0.1:1@2 myself,master - 0 0 1 connected {slots}\n");
             write(&dir.path().join(path), line.as_bytes(), 0o600);
         };
-        let script = super::restore_script("data=. working=/dev/null snapshot=kept new_nodes=nodes.conf");
+        let script = super::restore_script("data=. working=/dev/null snapshot=kept");
         let mut command = Command::new("sh");
         command.args(["-c", &script, "restore.sh", "--check"]).current_dir(&dir);
         write_nodes("kept/nodes.conf", "0-99");

@@ -1,7 +1,7 @@
 # Replaces the data of a stopped server with the snapshot in this directory, which drops all later writes. The newer data
 # files are moved to a directory `newer.*` here. Run it as the user of the server. With --check, it only says whether it
 # would refuse, and the server may still run.
-# shellcheck shell=sh disable=SC2154 # snapshot.rs sets `data`, `working`, `snapshot` and `new_nodes` above this text, and adds tools.sh
+# shellcheck shell=sh disable=SC2154 # snapshot.rs sets `data`, `working` and `snapshot` above this text, and adds tools.sh
 
 set -eu
 
@@ -24,15 +24,8 @@ rdb=$(setting dbfilename dump.rdb)
 aof=$(setting appendfilename appendonly.aof)
 aof_dir=$(setting appenddirname appendonlydir)
 nodes=$(setting cluster-config-file nodes.conf)
-# If the node has moved to a new data directory since, its current role is there. With an older role, two nodes could
-# become replicas of each other.
-current_nodes=$nodes
-# shellcheck disable=SC3013 # dash, BusyBox and the BSD shells have -nt
-if [ "$new_nodes" -nt "$nodes" ]; then
-    current_nodes=$new_nodes
-fi
 
-if [ -f "$snapshot/nodes.conf" ] && [ "$(slots "$snapshot/nodes.conf")" != "$(slots "$current_nodes")" ]; then
+if [ -f "$snapshot/nodes.conf" ] && [ "$(slots "$snapshot/nodes.conf")" != "$(slots "$nodes")" ]; then
     echo "$0: slots have moved since the snapshot, so the snapshot cannot be restored" >&2
     exit 1
 fi
@@ -40,7 +33,7 @@ fi
 
 if [ -f "$snapshot/nodes.conf" ]; then
     # The current roles stay. Newer versions add fields after the address, which older ones refuse.
-    sed 's/^\([^ ]* [^ ,]*\),[^ ]*/\1/' "$current_nodes" >"$nodes.new"
+    sed 's/^\([^ ]* [^ ,]*\),[^ ]*/\1/' "$nodes" >"$nodes.new"
     mv "$nodes.new" "$nodes"
 fi
 

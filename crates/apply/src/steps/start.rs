@@ -7,7 +7,6 @@ use cachewright_plan::{Group, Member, ObservedNode, RestartReason, Status, Step,
 use cachewright_servers::names::{SAVE, SHUTDOWN_ON_SIGTERM};
 use cachewright_servers::value::Value;
 
-use super::cluster::copy_cluster_file;
 use super::migration::write_note;
 use super::old_units::replaced_unit;
 use super::save::watch_stop;
@@ -45,9 +44,6 @@ pub(super) fn restart(
     if member.work.migrates {
         // Its primary may have changed since its files were installed.
         write_note(fleet, member, node, host)?;
-    }
-    if group.is_cluster() && !member.keeps_data_dir {
-        copy_cluster_file(fleet, group, node, host)?;
     }
     let result = start(fleet, group, node, host, replaced_unit(reasons), console);
     node.is_restart_postponed.store(matches!(result, Err(StepError::Outdated(_))), Ordering::Relaxed);

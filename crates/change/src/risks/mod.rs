@@ -9,8 +9,13 @@ mod settings;
 use std::collections::BTreeSet;
 
 use cachewright_model::access::Power;
-use cachewright_model::{AnyNode, Deployment, NodeKind, Property, PropertyDifference, PropertyValue};
+use cachewright_model::{
+    AnyNode, Deployment, NodeKind, Property, PropertyDifference, PropertyValue, ReadConfig,
+};
 use cachewright_servers::catalog::Release;
+use cachewright_servers::names::{
+    CLUSTER_REPLICA_NO_FAILOVER, CLUSTER_REPLICA_VALIDITY_FACTOR, REPLICA_PRIORITY,
+};
 
 pub(crate) use self::settings::later_hazard;
 pub use self::settings::{DATA_SETTINGS, setting_hazard};
@@ -440,10 +445,33 @@ pub fn removal_hazard(deployment: &Deployment, has_successors: bool) -> Hazard {
     Hazard::new([Risk::Removal], warning)
 }
 
-/// Whether a node keeps its keys without its data files, as with a new data directory or engine: `apply` restarts it as a
+/// Whether a node keeps its keys without its data files, as with a new engine: `apply` restarts it as a
 /// replica, which copies the keys from its primary.
 pub fn can_restart_without_files(node: &AnyNode<'_>) -> bool {
     node.platform().has_units() && node.deployment.has_replicas()
+}
+
+/// The warning of [`Risk::DataLoss`] for a replica that starts without keys, if it can be promoted before its first sync.
+/// Behind Sentinel, our scripts prevent that. A cluster does so itself, by the age of the replica's data: checked on
+/// Redis 6.2, 7.4 and 8.0, and Valkey 9.1.
+pub fn empty_promotion(node: &AnyNode<'_>) -> Option<&'static str> {
+    let config = node.config()?;
+    if node.deployment.in_cluster() {
+        let is_eligible = node.deployment.has_replicas()
+            && config.number(CLUSTER_REPLICA_VALIDITY_FACTOR) == Some(0)
+            && !config.bool_equals(CLUSTER_REPLICA_NO_FAILOVER, true);
+        return is_eligible.then_some(
+            "with `cluster-replica-validity-factor` 0, the replica takes over without any keys if its primary fails \
+             before the first sync has ended: raise that setting for this change",
+        );
+    }
+    let is_eligible = node.deployment.is_monitored()
+        && node.platform().has_plain_files()
+        && config.number(REPLICA_PRIORITY) != Some(0);
+    is_eligible.then_some(
+        "Sentinel promotes the replica without any keys if its primary fails before the first sync has ended: give \
+         it `replica-priority` 0 until then",
+    )
 }
 
 /// The warning of [`Risk::Irreversible`] for an upgrade of a server of our own.

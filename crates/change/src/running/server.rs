@@ -188,10 +188,6 @@ fn compare_across_engines(
     differences.settings.retain(|difference| difference.key.is_known(&running.target));
     changes.extend(config::from_differences(differences, running, &wanted));
     changes.extend(hidden_settings(running));
-    // A migration copies the data to the new directory.
-    if node.deployment.has_replicas() {
-        changes.retain(|change| !change.is_setting(DIR));
-    }
     changes
 }
 

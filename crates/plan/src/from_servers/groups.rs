@@ -17,7 +17,7 @@ use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, ServerConfig, Topology};
 use cachewright_render::NodeLayout;
 use cachewright_servers::names::{
-    CLUSTER_DATABASES, DIR, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
+    CLUSTER_DATABASES, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
     REPLICA_READ_ONLY,
 };
 
@@ -233,7 +233,6 @@ impl<'a, 'm> Servers<'a, 'm> {
         // A server that does not answer will start with the role in its working file.
         let saved = host.and_then(|host| host.saved_primary.clone());
         let upstream = if server.server().is_some() { server.upstream() } else { saved.clone() };
-        member.has_saved_primary = saved.is_some();
         let runs_in_our_unit = member.is_running() && host.is_some_and(|host| host.unit == UnitState::Active);
         member.has_unsaved_role = server.node.is_some()
             && runs_in_our_unit
@@ -428,19 +427,20 @@ fn compare_with_spec(member: &mut Member, model: &Model, server: &ObservedNode<'
     let host = server.on_host.as_ref();
     let is_stopped = member.status == Status::Stopped;
     member.work = server.work(model, node, &member.status);
-    member.keeps_data_dir =
-        server.config().and_then(|config| config.text(DIR)) == NodeLayout::new(model, node).data_dir;
+    let other_dir = server.other_data_dir(model, node);
+    let keeps_data_dir = other_dir.is_none();
+    if !server.may_leave_data_dir(node) {
+        member.work.dir_to_keep = other_dir;
+    }
 
-    // Old files in the spec's data directory matter if the server is about to start on them: it is stopped and no
-    // other unit has its port, or it runs in another directory and will move.
-    let runs_elsewhere = member.is_running() && server.server().is_some() && !member.keeps_data_dir;
-    let is_port_free = is_stopped && host.is_some_and(|host| host.foreign_unit.is_none());
+    // Old files in the data directory matter if the server is about to start on them: it is stopped, and no other unit
+    // has its port.
     member.has_abandoned_files =
-        (is_port_free || runs_elsewhere) && host.is_some_and(|host| host.has_abandoned_files);
+        is_stopped && host.is_some_and(|host| host.foreign_unit.is_none() && host.has_abandoned_files);
 
     // A running server keeps its keys over a restart if it stays in its directory, and saves already or will be made
     // to before the restart.
-    let keeps_files = member.keeps_data_dir && (server.is_saving_data() || member.work.changes_persistence());
+    let keeps_files = keeps_data_dir && (server.is_saving_data() || member.work.changes_persistence());
     member.data.survives_restart = node.saves_data() && (keeps_files || is_stopped);
     // Only a snapshot has the replication offset, and a server with an AOF does not load its snapshot.
     let loads_snapshot = node.config().is_some_and(|config| {
@@ -452,7 +452,7 @@ fn compare_with_spec(member: &mut Member, model: &Model, server: &ObservedNode<'
     let keeps_sync_file = node.config().is_some_and(|config| {
         config.persists() == Some(false) && !config.bool_equals(RDB_DEL_SYNC_FILES, true)
     });
-    member.data.may_resume = !member.data.loses_offset || (member.keeps_data_dir && keeps_sync_file);
+    member.data.may_resume = !member.data.loses_offset || (keeps_data_dir && keeps_sync_file);
 }
 
 /// The member for a node that only the cluster knows. It is named by its address if that is unique, or else by its ID.

@@ -12,6 +12,8 @@
 mod groups;
 mod unknown;
 
+use std::path::Path;
+
 use cachewright_change::compatibility::Obstacle;
 use cachewright_change::running::certificate::{CertificateFault, TlsFiles};
 use cachewright_change::tls_move::TlsMove;
@@ -24,9 +26,9 @@ use cachewright_model::users::{Account, DEFAULT_USER};
 use cachewright_model::{
     AnyNode, Listeners, Model, NoSecrets, NodeKind, ReadConfig, ServerConfig, is_loopback, sentinels_dir,
 };
-use cachewright_render::client_files;
+use cachewright_render::{NodeLayout, client_files};
 use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
-use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, ENABLE_SASL, REQUIREPASS, UNIX_SOCKET};
+use cachewright_servers::names::{CLUSTER_DATABASES, DATABASES, DIR, ENABLE_SASL, REQUIREPASS, UNIX_SOCKET};
 
 pub use self::groups::{for_drift, groups};
 use super::combinations::ChangeKind;
@@ -101,7 +103,10 @@ pub struct OnHost {
     pub is_new: bool,
     /// Whether `start.sh` has made a working file in its data directory, which neither its unit nor any process uses.
     pub has_abandoned_files: bool,
-    /// Whether it is stopped, and has data files or an installed unit with another data directory.
+    /// The data directory in which one of our units has run this server, if the spec has another one. That unit is its
+    /// own, or has its port.
+    pub other_data_dir: Option<String>,
+    /// Whether it is stopped, and has data files or an installed unit with another working file.
     pub has_saved_data: bool,
     /// For a unit that is not in the spec: whether it runs a server, and not a sentinel or memcached. Unless that
     /// server answers, it counts as having keys.
@@ -459,6 +464,33 @@ impl<'m> ObservedNode<'m> {
     /// Whether the running server keeps its keys across a clean restart. Its node in the spec may differ.
     fn is_saving_data(&self) -> bool {
         self.config().is_some_and(ServerConfig::saves_data)
+    }
+
+    /// The data directory that the server has now, if the spec gives it another one. Sentinels have no data, and take
+    /// their working file along.
+    fn other_data_dir(&self, model: &Model, node: &AnyNode<'_>) -> Option<String> {
+        if !node.deployment.is_server() {
+            return None;
+        }
+        // The server knows best, because it has resolved symbolic links.
+        let current = match self.config().and_then(|config| config.text(DIR)) {
+            Some(reported) => reported,
+            None => self.on_host.as_ref()?.other_data_dir.clone()?,
+        };
+        let wanted = NodeLayout::new(model, node).data_dir?;
+        // A plain file may have a relative path, which says nothing.
+        (current.starts_with('/') && Path::new(&current) != Path::new(&wanted)).then_some(current)
+    }
+
+    /// Whether it is someone else's server that leaves nothing behind in its directory, such as the empty one that an
+    /// OS package starts, and would find no old files in the new directory. A cluster node has its identity there.
+    fn may_leave_data_dir(&self, node: &AnyNode<'_>) -> bool {
+        let Some(host) = &self.on_host else { return false };
+        let is_foreign = host.foreign_unit.is_some() && host.other_data_dir.is_none();
+        // Without a `dir`, a server runs in `/`, where it cannot save.
+        let can_save = self.config().and_then(|config| config.text(DIR)).is_some_and(|dir| dir != "/");
+        let has_saved_keys = self.data().has_keys && self.is_saving_data() && can_save;
+        is_foreign && !has_saved_keys && !host.has_abandoned_files && !node.deployment.in_cluster()
     }
 
     /// How many writes a server that does not answer has in its files. Without access to its host, some may be missing.

@@ -147,7 +147,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Makes the spare nodes of each shard replicas of its primary. They are empty, so this has no risk.
+    /// Makes the spare nodes of each shard replicas of its primary. They are empty, so they lose nothing.
     fn attach_spare_nodes(&mut self) {
         for (shard, primary) in self.group().shards() {
             let Some(primary) = primary else { continue };
@@ -157,7 +157,8 @@ impl Planner<'_> {
                     && self.group().is_spare(member)
             });
             let transfer = self.group().full_sync(&primary, spare.len());
-            self.add(spare, Operation::Replicate { primary }).transfer = transfer;
+            let risk = spare.iter().find_map(|name| self.group().risk_of_empty_replica(name, &primary));
+            self.add(spare, Operation::Replicate { primary }).risks(risk).transfer = transfer;
         }
     }
 
@@ -322,7 +323,8 @@ impl Planner<'_> {
             for name in unattached {
                 let transfer = self.group().full_sync(primary, 1);
                 let operation = Operation::Replicate { primary: primary.clone() };
-                self.add_disruptive(&name, operation).transfer = transfer;
+                let risk = self.group().risk_of_empty_replica(&name, primary);
+                self.add_disruptive(&name, operation).risks(risk).transfer = transfer;
             }
         }
     }

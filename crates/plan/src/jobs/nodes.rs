@@ -16,19 +16,10 @@ const MORE_MAY_FOLLOW: &str = "the role and data of a stopped server are only kn
 const ALREADY_STOPPED: &str =
     "this only removes old units that are stopped, not a server that now runs at the same address";
 
-impl Group {
-    /// Whether a server only gets its files right before its restart, when it is a replica if it can be one.
-    ///
-    /// Its unit may restart at any time. With the files of the other engine, the unit would fail. With a new data
-    /// directory, a primary would come back empty, and its replicas would copy that.
-    pub(crate) fn installs_at_restart(&self, member: &Member) -> bool {
-        member.work.migrates
-            || (self.has_roles() && member.is_running() && member.work.redirects_unit_to_new_dir())
-    }
-
-    fn is_install_due(&self, member: &Member) -> bool {
-        member.is_selected && member.work.needs_install && !self.installs_at_restart(member)
-    }
+/// A server that migrates only gets its files right before its restart. Its old unit may restart at any time, and would
+/// fail with the files of the other engine.
+fn is_install_due(member: &Member) -> bool {
+    member.is_selected && member.work.needs_install && !member.work.migrates
 }
 
 pub(crate) fn is_start_due(member: &Member) -> bool {
@@ -92,23 +83,22 @@ impl Planner<'_> {
 
     pub(crate) fn install(&mut self) {
         let stopped_with_data = self.members(|member| {
-            self.group().is_install_due(member) && member.status == Status::Stopped && member.data.has_keys
+            is_install_due(member) && member.status == Status::Stopped && member.data.has_keys
         });
         let unchecked = stopped_with_data.iter().map(unchecked_install_risk);
-        let due =
-            self.names(|member| self.group().is_install_due(member) && !self.installs_after_sync(member));
+        let due = self.names(|member| is_install_due(member) && !self.installs_after_sync(member));
         self.add(due, Operation::Install).risks(unchecked);
     }
 
     /// Installs the files that [`Planner::install`] has left out.
     pub(crate) fn install_after_sync(&mut self) {
-        let due = self.names(|member| self.group().is_install_due(member));
+        let due = self.names(is_install_due);
         self.add(due, Operation::Install).requires(&[Condition::Synchronized]);
     }
 
-    /// Installs the files of a server that is about to restart; see [`Group::installs_at_restart`].
+    /// Installs the files of a server that is about to restart on another engine; see [`is_install_due`].
     pub(crate) fn install_before_restart(&mut self, member: &Member) {
-        if member.work.needs_install && self.group().installs_at_restart(member) {
+        if member.work.needs_install && member.work.migrates {
             // With a broken link the group is never healthy, so do not wait for that.
             let requires = if member.has_link(Link::Up) { self.group().health() } else { &[] };
             self.add([&member.name], Operation::Install).requires(requires);

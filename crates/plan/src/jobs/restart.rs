@@ -100,10 +100,10 @@ impl Planner<'_> {
     /// restart, while every server still writes the old format.
     fn keep_snapshots(&mut self) {
         let due = self.members(|member| {
-            // A migration may have to be rolled back. If it uses another directory, the old files stay as they are.
-            let needs_one =
-                if member.work.migrates { member.keeps_data_dir } else { member.work.is_irreversible() };
-            member.is_selected && member.is_running() && needs_one && !member.has_snapshot
+            // A migration may have to be rolled back.
+            let needs_one = member.work.migrates || member.work.is_irreversible();
+            let has_files = !member.work.leaves_data_dir();
+            member.is_selected && member.is_running() && needs_one && has_files && !member.has_snapshot
         });
         // Do not wait for a healthy group if a link is broken: the restart that follows may be what fixes it.
         let has_broken_link = due.iter().any(|member| member.has_link(Link::Down));
@@ -183,6 +183,9 @@ impl Planner<'_> {
         if let Some(primary) = self.group().primary_of(member) {
             let others = self.group().replicas_of(&primary.name).filter(|replica| replica.name != *name);
             risks.extend(primary.risk_with_replicas(others.count()));
+            if !data.survives_restart {
+                risks.extend(self.group().risk_of_empty_replica(name, &primary.name));
+            }
         }
         if loses_data {
             risks.push(Warning::new(Risk::DataLoss, "the server comes back without its keys"));

@@ -1,6 +1,6 @@
-//! Servers that return to the spec, or to a data directory that they had before.
+//! Servers that return to the spec.
 //!
-//! A removal or a move leaves the data files behind, and with them the role or the cluster that the server had then. Started
+//! A removal leaves the data files behind, and with them the role or the cluster that the server had then. Started
 //! with those, it would follow a primary that is long gone, or bring back nodes and slots that the cluster has forgotten.
 
 use cachewright_change::Risk;
@@ -13,12 +13,6 @@ impl Group {
     /// Whether others have taken over from a member since its removal. If not, its files may be the only copy of the keys,
     /// and it starts with them.
     fn has_outdated_files(&self, member: &Member) -> bool {
-        if member.is_running() {
-            // It is about to restart in that directory. A server without peers goes back there for its old data,
-            // unless it was a replica then.
-            let has_peers = self.has_roles() && self.members.len() > 1;
-            return has_peers || member.has_saved_primary;
-        }
         match self.kind {
             GroupKind::Standalone => !member.is_primary(),
             GroupKind::Replicated { .. } => {

@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 
 use cachewright_compile::example::compile_example;
-use cachewright_model::{AnyNode, Checked, Model};
+use cachewright_model::{Checked, Model};
 use cachewright_platforms::render_all;
-use cachewright_render::{Artifact, NodeLayout, RenderOptions};
+use cachewright_render::{Artifact, RenderOptions};
 use strum::IntoEnumIterator;
 
 use super::*;
@@ -27,6 +27,8 @@ d.address = "10.0.0.4"
 [redis.cache]
 version = "7.2"
 port = 7000
+# The edit of the port changes this too.
+data-dir = "/srv/7000"
 users.admin = { password.env = "ADMIN", rules = "~* &* +@all" }
 users.app = { password.env = "APP", rules = "~* +@read +@write" }
 config.maxmemory = "1gb"
@@ -56,7 +58,7 @@ replication = { user = "replica", password.env = "REPLICA" }
 "#;
 
 /// The stage that an edit is mainly for, and the text that it replaces with another. [`Mishap`]s are for the repair.
-const EDITS: [(Stage, &str, &str); 20] = [
+const EDITS: [(Stage, &str, &str); 19] = [
     (Stage::Grant, "# more", "# more\nusers.jobs = { password.env = \"JOBS\", rules = \"~job:* +get\" }"),
     (Stage::Grant, "REPLICA", "REPLICA_2"),
     (Stage::Configure, "1gb", "2gb"),
@@ -69,7 +71,6 @@ const EDITS: [(Stage, &str, &str); 20] = [
     (Stage::Sentinels, "SENTINEL", "SENTINEL_2"),
     (Stage::Revoke, " +@write", ""),
     (Stage::Restart, "# more", "# more\nconfig.tcp-backlog = 255"),
-    (Stage::Restart, "# more", "# more\ndata-dir = \"/srv/cache\""),
     (Stage::Restart, "7.2", "8.0"),
     (Stage::Restart, "[redis.", "[valkey."),
     (Stage::Membership, "\"a\"", "\"d\""),
@@ -281,13 +282,10 @@ impl Spec {
     }
 }
 
-/// The names of the servers that save their keys, and keep their data directory.
+/// The names of the servers that stay, and save their keys.
 fn persistent_servers(old: &Spec, new: &Spec) -> BTreeSet<String> {
-    let dir = |spec: &Spec, node: &AnyNode<'_>| NodeLayout::new(&spec.model, node).data_dir;
     let mut pairs = same_servers(&old.model, &new.model);
-    pairs.retain(|(before, node)| {
-        node.deployment.is_server() && node.saves_data() && dir(old, before) == dir(new, node)
-    });
+    pairs.retain(|(_, node)| node.deployment.is_server() && node.saves_data());
     pairs.iter().map(|(_, node)| node.id().to_string()).collect()
 }
 

@@ -42,19 +42,6 @@ fn a_cluster_node_keeps_its_files_while_slots_have_no_owner() {
 }
 
 #[test]
-fn a_running_server_does_not_restart_on_the_files_that_it_once_left() {
-    for (mut group, expected) in
-        [(replicated(), "set-aside b"), (independent(GroupKind::Standalone), "restart b !downtime")]
-    {
-        group.members[1].has_abandoned_files = true;
-        group.members[1].work.restart.push(RestartReason::Startup);
-        assert_eq!(outline(&group)[0], expected);
-        group.members[1].has_saved_primary = true;
-        assert_eq!(first_operation(&group), Operation::SetAside);
-    }
-}
-
-#[test]
 fn a_leaving_primary_that_refuses_our_login_blocks_the_plan() {
     let mut group = two_shards(["a", "b"]);
     let leaving = &mut group.members[0];

@@ -152,13 +152,13 @@ fn the_last_copy_of_keys_only_goes_as_a_loss() {
 }
 
 #[test]
-fn a_set_with_replicas_keeps_its_keys_in_another_place() {
-    for (from, to) in [
-        ("redis.cache", "redis.renamed"),
-        ("replicas =", "port = 6400\nreplicas ="),
-        ("replicas =", "data-dir = \"/srv/cache\"\nreplicas ="),
+fn a_set_with_replicas_keeps_its_keys_under_a_new_name_or_port() {
+    let renamed = SPEC.replace("replicas =", "data-dir = \"/var/lib/redis/cache-6379\"\nreplicas =");
+    for to in [
+        renamed.replace("redis.cache", "redis.renamed"),
+        SPEC.replace("replicas =", "port = 6400\nreplicas ="),
     ] {
-        let steps = edit(from, to);
+        let steps = between(SPEC, &to);
         assert!(steps.iter().any(|step| matches!(step.operation, Operation::SwitchOver { .. })), "{to}");
         assert!(steps.iter().all(|step| !step.has_risk(Risk::DataLoss)), "{to}");
     }
@@ -234,9 +234,40 @@ fn an_edit_that_takes_two_runs_is_refused_with_its_parts() {
 }
 
 #[test]
-fn a_primary_gets_the_files_for_a_new_data_dir_only_after_its_switchover() {
-    let steps = lines(&edit("replicas =", "data-dir = \"/srv/cache\"\nreplicas ="));
-    insta::assert_snapshot!(steps[..5].join(", "), @"install b, restart b, switch-over b !downtime, install a, restart a");
+fn a_server_of_a_plain_file_only_leaves_a_directory_without_saved_keys() {
+    let is_refused = |old: &str| {
+        let old = old.replace("replicas =", "platform = \"files\"\nreplicas =");
+        matches!(between(&old, SPEC)[0].operation, Operation::Manual(Blocker::NewDataDir(_)))
+    };
+    let with_dir = SPEC.replace("replicas =", "data-dir = \"/var/lib/redis\"\nreplicas =");
+    assert!(is_refused(&with_dir));
+    assert!(!is_refused(&(with_dir + "save = []")));
+    // It is unknown where such a server runs.
+    assert!(!is_refused(SPEC));
+}
+
+#[test]
+fn a_cluster_replica_that_could_take_over_without_keys_is_a_risk() {
+    let cluster = SPEC.replace(
+        "\"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]",
+        "\"cluster\"\nhosts = [\"a\", \"b\"]\nshards = 3\nreplicas = 1\nsurvives = \"nothing\"",
+    );
+    for factor in [0, 10] {
+        let old = format!("{cluster}save = []\ncluster-replica-validity-factor = {factor}\n");
+        let pairs = [
+            (old.replace("replicas = 1", "replicas = 0"), old.clone()),
+            (old.clone(), old.clone() + "tcp-backlog = 255"),
+        ];
+        for (old, new) in pairs {
+            let steps = between(&old, &new);
+            assert_eq!(
+                steps.iter().any(|step| step.has_risk(Risk::DataLoss)),
+                factor == 0,
+                "{:?}",
+                lines(&steps)
+            );
+        }
+    }
 }
 
 #[test]

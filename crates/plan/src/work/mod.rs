@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use cachewright_change::compatibility::{DataFormat, can_share_cluster};
 use cachewright_change::memcached::Items;
-use cachewright_change::risks::{can_restart_without_files, no_way_back};
+use cachewright_change::risks::no_way_back;
 use cachewright_change::tls_move::{Direction, TlsMove};
 use cachewright_change::{Action, Change, ChangeClass, REPLICATION_LOGIN, Risk, Subject, apply_rank, users};
 use cachewright_model::{AnyNode, Model, NodeKind};
@@ -40,6 +40,8 @@ pub struct Work {
     pub restart: Vec<RestartReason>,
     pub restart_risks: Vec<Warning>,
     pub blockers: Vec<Blocker>,
+    /// The data directory that it must keep, if the spec has another one.
+    pub(crate) dir_to_keep: Option<String>,
     /// For a server that is not in the spec: why the servers of the spec could not get its keys.
     pub copy_blocker: Option<Blocker>,
     /// The kinds of change that no other field shows. For a server that is not in the spec: how the spec differs from it.
@@ -145,13 +147,6 @@ impl Work {
             work.add_restart(node, reason, circumstances.loads_data);
         }
 
-        // If the data directory changes, `save` and `appendonly` wait for the restart. That leaves the files in the old
-        // directory as the previous spec wrote them, so that the edit can be undone.
-        if node.deployment.is_standalone() && changes.iter().any(|change| change.is_setting(DIR)) {
-            for update in work.updates.iter_mut().filter(|update| update.is_persistence()) {
-                update.precedes_restart = false;
-            }
-        }
         if !work.restart.is_empty() {
             work.defer_to_restart();
             work.items = items;
@@ -273,10 +268,9 @@ impl Work {
         self.restart_risks.iter().any(|warning| warning.risk == Risk::Irreversible)
     }
 
-    /// Whether the unit that it runs in gets another data directory. In a takeover, that unit keeps its files.
-    pub(crate) fn redirects_unit_to_new_dir(&self) -> bool {
-        let restarts_for = |kind| self.restart.iter().any(|reason| reason.kind() == Some(kind));
-        restarts_for(ChangeKind::DataDir) && !restarts_for(ChangeKind::Takeover)
+    /// Whether a takeover gives it another data directory, which is only allowed without saved keys.
+    pub(crate) fn leaves_data_dir(&self) -> bool {
+        self.restart.contains(&RestartReason::Changed(Subject::Setting(DIR.to_owned())))
     }
 
     /// Whether it restarts on another engine or minor version, and so gets other commands.
@@ -320,8 +314,8 @@ fn unprevented_risks(model: &Model, node: &AnyNode<'_>, change: &Change) -> Vec<
     {
         return Vec::new();
     }
-    // If the node restarts as the only copy, `restart.rs` names the loss.
-    if setting == DIR && can_restart_without_files(node) {
+    // Only a server without saved keys gets another directory. If it restarts as the only copy, `restart.rs` names the loss.
+    if setting == DIR {
         return Vec::new();
     }
 

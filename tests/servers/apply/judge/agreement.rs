@@ -11,7 +11,7 @@ use cachewright_test_servers::servers::{Engine, Servers};
 use serde_json::{Value, json};
 
 use super::clients::{Clients, Fill};
-use super::draft::{Draft, Login, Shape};
+use super::draft::{Draft, Login, Shape, remove};
 use super::fleet::{Fleet, Plan};
 use super::{script, servers};
 use crate::apply::changes::newest;
@@ -89,6 +89,7 @@ fn edited(fleet: &mut Fleet, layers: &[&Value]) -> Option<Draft> {
         edit(&mut draft, layer);
     }
     fleet.check(&mut draft)?;
+    fleet.prepare_migration(&mut draft);
     (draft != fleet.draft).then_some(draft)
 }
 
@@ -147,6 +148,61 @@ fn assert_agreement(drafts: &[Draft], one_in: usize) {
 #[ignore = "needs servers: run scripts/test"]
 fn diff_and_plan_agree_on_some_edits() {
     assert_agreement(&[Draft::new(Servers::get(Engine::Redis, "7.4"), Shape::Sentinel, Login::Users)], 16);
+}
+
+/// Both commands must refuse each edit, and neither once the spec has the lines that they print.
+fn assert_keeps_data_dirs(old: &Draft, edits: &[Draft]) {
+    const REFUSAL: &str = "cannot get another data directory";
+    let mut fleet = Fleet::start(old.clone(), None);
+    Clients::start(&fleet, old, Fill::Light).unwrap().give_up();
+    for edit in edits {
+        let mut corrected = edit.clone();
+        fleet.keep_data_dirs(&mut corrected);
+        for (new, is_refused) in [(edit, true), (&corrected, false)] {
+            let planned = fleet.plan(new).unwrap_or_else(|| panic!("{}", fleet.transcript)).outline();
+            assert_eq!(Plan::parse(&fleet.diff(new)).unwrap().outline(), planned, "{}", new.text());
+            assert_eq!(planned.contains(REFUSAL), is_refused, "{}{planned}", new.text());
+            assert!(!planned.contains("data-loss"), "{}{planned}", new.text());
+        }
+    }
+
+    // Stopped servers cannot report their directories.
+    assert_eq!(fleet.run(old, &["down"]).code, Some(0), "{}", fleet.transcript);
+    for edit in edits {
+        let planned = fleet.plan(edit).unwrap_or_else(|| panic!("{}", fleet.transcript)).outline();
+        assert!(planned.contains(REFUSAL), "{}{planned}", edit.text());
+    }
+}
+
+fn with_layer(draft: &Draft, layer: &Value) -> Draft {
+    let mut new = draft.clone();
+    script::edit(&mut new, layer);
+    new
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn no_edit_moves_a_server_out_of_its_data_directory() {
+    let plain = Draft::new(Servers::get(Engine::Redis, "7.4"), Shape::Replicated, Login::Users);
+
+    // With a TLS port, they stay the same servers under a new `port`.
+    let old = with_layer(&with_tls(plain.clone()), &json!({ "tls": { "port": 9500 } }));
+    let mut renamed = old.clone();
+    renamed.root["redis"]["renamed"] = remove(&mut renamed.root["redis"], "cache").unwrap();
+    let layers = [
+        json!({ "data-dir": "/srv/other" }),
+        json!({ "nodes": { "h2": { "data-dir": "/srv/other" } } }),
+        json!({ "server": "valkey 9" }),
+        json!({ "port": 6400 }),
+    ];
+    let mut edits = layers.map(|layer| with_layer(&old, &layer)).to_vec();
+    edits.push(renamed);
+    assert_keeps_data_dirs(&old, &edits);
+
+    // A second server on a host renames the first, and gives each a subdirectory.
+    let old = with_layer(&plain, &json!({ "data-dir": "/srv/cache" }));
+    let layers = [json!({ "unset": ["data-dir"] }), json!({ "replicas": ["h2", "h2"] })];
+    assert_keeps_data_dirs(&old, &layers.map(|layer| with_layer(&old, &layer)));
 }
 
 #[test]

@@ -195,6 +195,23 @@ impl Fleet {
         self.run(&self.draft.clone(), &["diff", "new.toml", "--format=json"])
     }
 
+    /// The default data directory has the name of the engine, so every migration would be refused without this.
+    pub(super) fn prepare_migration(&mut self, new: &mut Draft) {
+        if new.server.engine != self.draft.server.engine {
+            self.keep_data_dirs(new);
+        }
+    }
+
+    /// Adds the `data-dir` lines that `diff` asks for to the only deployment of `new`.
+    pub(super) fn keep_data_dirs(&mut self, new: &mut Draft) {
+        let printed = self.diff(new).out;
+        let line = regex::Regex::new(r#"`nodes\.([\w-]+)\.data-dir = \\"([^\\]+)"#).unwrap();
+        for found in line.captures_iter(&printed) {
+            let deployments = new.root[new.server.engine.name()].as_object_mut().unwrap();
+            deployments.values_mut().next().unwrap()["nodes"][&found[1]]["data-dir"] = json!(found[2]);
+        }
+    }
+
     pub(super) fn plan(&mut self, draft: &Draft) -> Option<Plan> {
         Plan::parse(&self.run(draft, &["plan", "--format=json"]))
     }

@@ -1,6 +1,5 @@
 //! Follows the advice of a plan that refuses an edit because it takes two runs.
 
-use regex::{Captures, Regex};
 use serde_json::{Value, json};
 
 use super::draft::{Draft, remove};
@@ -21,9 +20,6 @@ pub(super) fn next_spec(fleet: &mut Fleet, target: &Draft) -> Option<Draft> {
     match keys {
         "`tls` settings" => keep_tls(&mut rest, &previous),
         "engine and version" => rest.set_server(previous.server),
-        _ if caveats.contains("put off only the new `port`") && moves_only_plain_port(target, &previous) => {
-            keep_port(&mut rest, &previous);
-        }
         "list of servers (their number, hosts and ports)" => keep_servers(&mut rest, &previous),
         _ => panic!("unknown advice: {keys}"),
     }
@@ -68,22 +64,6 @@ fn keep_tls(draft: &mut Draft, previous: &Draft) {
     if let Some(sentinels) = draft.sentinels_mut() {
         copy_key(previous.sentinels().unwrap_or(previous.cache()), sentinels, "tls");
     }
-}
-
-/// Whether `port` changes, but the servers stay the same ones, because they keep a `tls.port`.
-fn moves_only_plain_port(draft: &Draft, previous: &Draft) -> bool {
-    let [new, old] = [draft.cache(), previous.cache()];
-    new["port"] != old["port"] && new["tls"]["port"].is_number() && new["tls"]["port"] == old["tls"]["port"]
-}
-
-/// Restores the deployment's `port`, and shifts the ports in the pins with it.
-fn keep_port(draft: &mut Draft, previous: &Draft) {
-    let [new, old] = [&*draft, previous].map(|draft| draft.cache()["port"].as_u64().unwrap_or(6379));
-    let ports = Regex::new(r"(port = |\bh\d-)(\d+)").unwrap();
-    let shift =
-        |found: &Captures<'_>| format!("{}{}", &found[1], found[2].parse::<u64>().unwrap() + old - new);
-    draft.pins = ports.replace_all(&draft.pins, shift).into_owned();
-    copy_key(previous.cache(), draft.cache_mut(), "port");
 }
 
 fn keep_servers(draft: &mut Draft, previous: &Draft) {

@@ -134,6 +134,7 @@ impl Walker<'_> {
         let mut new = old.clone();
         script::edit(&mut new, layer);
         let warnings = fleet.check(&mut new).unwrap_or_else(|| panic!("`check` rejects {layer}"));
+        fleet.prepare_migration(&mut new);
         let mut verdict = self.try_edit(fleet, &new, &warnings, fill);
         assert_ne!(verdict.ending, Ending::NotTried);
         // A script is meant to reach the code that it is about, so show why it has not.
@@ -245,6 +246,7 @@ impl Walker<'_> {
                 None => self.tally.lock().unwrap().rejected += 1,
             }
         }
+        fleet.prepare_migration(&mut accepted);
         (accepted, accepted_warnings)
     }
 
