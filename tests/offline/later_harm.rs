@@ -76,8 +76,8 @@ s/"host"/"nothing"/ <=> `check` then accepts
 s/"store"/"cache"/ <=> depend on the purpose
 /^purpose/d <=> depend on the purpose
 /wait-for-replica/d => a failover can lose
-$a data-dir = "/dev/shm/sessions" <=> a reboot empties
-$a nodes.b.data-dir = "/tmp/sessions" <=> a reboot empties
+$a data-dir = "/dev/shm/sessions" => a reboot empties
+$a nodes.b.data-dir = "/tmp/sessions" => a reboot empties
 /^auth/a data-dir = "/run/sentinel" <=> a reboot empties
 $a config.appendfsync = "no" <=> a crash loses
 $a config.stop-writes-on-bgsave-error = false => writes that it cannot save
@@ -221,7 +221,7 @@ fn only_edits_that_weaken_other_deployments_get_a_warning() {
 
 #[test]
 fn a_new_replica_that_nothing_holds_back_is_a_risk() {
-    let team = Team::new();
+    let team = Team::empty();
     let start = "format = 1\nname = 'prod'\n\
                  hosts = { a.address = '10.0.1.1', b.address = '10.0.1.2', c.address = '10.0.1.3' }\n\
                  [sentinels.main]\nversion = '7.4'\nhosts = ['a', 'b', 'c']\nauth.password.env = 'PW'\n\

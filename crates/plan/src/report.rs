@@ -118,11 +118,19 @@ pub fn key_count(count: u64) -> String {
     pluralize(usize::try_from(count).unwrap_or(usize::MAX), "key")
 }
 
-/// The commands that resolve a manual step, each below a line with its purpose. They must not be wrapped: half of a
-/// command may do something else.
+/// The commands or lines of the spec that resolve a manual step, below a line with their purpose. They must not be
+/// wrapped: half of a command may do something else.
 pub fn command_lines(step: &Step) -> Vec<String> {
     let Operation::Manual(blocker) = &step.operation else { return Vec::new() };
     let mut lines = Vec::new();
+    if let Blocker::NewDataDir(dirs) = blocker {
+        lines.push(format!("  To keep the directories, set this in the table of `{}`:", step.group));
+        for (node, dir) in step.nodes.iter().zip(dirs) {
+            // A node is named after its host, which may be an address.
+            let key = if node.contains(['.', ':']) { format!("{node:?}") } else { node.clone() };
+            lines.push(format!("    nodes.{key}.data-dir = {dir:?}"));
+        }
+    }
     for (purpose, command) in blocker.commands() {
         lines.push(format!("  {purpose}, run on the server's host:"));
         lines.push(format!("    {command}"));

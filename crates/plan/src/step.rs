@@ -256,12 +256,11 @@ pub enum Blocker {
          keys with `cachewright restore --from`"
     )]
     ClusterMode,
-    /// Holds the lines of the spec that keep the directories.
+    /// Holds the directory that each node of the step has now.
     #[error(
-        "a server that exists cannot get another data directory, because it would start without its keys: set {} in its \
-         deployment. With another engine, also keep its `service.user`. For another disk or path, see `cachewright \
-         explain rollout#another-disk`",
-        .0.join(", ")
+        "a server that exists cannot get another data directory, because it would start without its keys: keep the old \
+         one with `data-dir`, and with another engine also keep `service.user`. For another disk or path, see \
+         `cachewright explain rollout#another-disk`"
     )]
     NewDataDir(Vec<String>),
     #[error("{0}")]

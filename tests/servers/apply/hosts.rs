@@ -244,7 +244,7 @@ fn edits_that_the_host_would_fail_are_refused_first_as_root() {
     site.spec.tls = None;
     assert_refused(&site.run(&["plan"]), "needs port 6379, but other.service listens there");
     site.spec = Spec { server: newest(Engine::Valkey), ..spec };
-    assert_refused(&site.run(&["plan"]), "set `nodes.h1.data-dir = \"/var/lib/redis/cache-6379\"`");
+    assert_refused(&site.run(&["plan"]), "nodes.h1.data-dir = \"/var/lib/redis/cache-6379\"");
     site.spec.extra = "data-dir = '/var/lib/redis/cache-6379'".to_owned();
     assert_refused(&site.run(&["plan"]), "the user valkey cannot write to /var/lib/redis/cache-6379");
 }

@@ -1,6 +1,6 @@
 //! Refuses a run before its first step, for what the edit and the command line ask of the servers.
 
-use crate::group::{Group, GroupKind, Member, Status};
+use crate::group::{Group, GroupKind, Status};
 use crate::step::Blocker;
 use crate::{Planner, Unpredictable};
 
@@ -52,16 +52,10 @@ impl Planner<'_> {
 
     /// A server would start empty in another directory, and one crash could then make that the only copy.
     fn refuse_new_data_dirs(&mut self) -> Result<(), Unpredictable> {
-        let mut names = Vec::new();
-        let mut lines = Vec::new();
-        for Member { name, work, .. } in self.members(|member| member.is_selected) {
-            let Some(dir) = work.dir_to_keep else { continue };
-            // A node is named after its host, which may be an address.
-            let key = if name.contains(['.', ':']) { format!("{name:?}") } else { name.clone() };
-            lines.push(format!("`nodes.{key}.data-dir = {dir:?}`"));
-            names.push(name);
-        }
-        if names.is_empty() { Ok(()) } else { Err(self.block_all(names, Blocker::NewDataDir(lines))) }
+        let selected = self.members(|member| member.is_selected).into_iter();
+        let (names, dirs): (Vec<_>, Vec<_>) =
+            selected.filter_map(|member| Some((member.name, member.work.dir_to_keep?))).unzip();
+        if names.is_empty() { Ok(()) } else { Err(self.block_all(names, Blocker::NewDataDir(dirs))) }
     }
 
     /// New servers can only copy the keys of one that leaves if we can read it. Otherwise they would start an empty

@@ -68,7 +68,7 @@ fn a_setting_changes_live_even_if_a_restart_is_due() {
 #[test]
 fn a_server_that_keeps_its_tls_port_is_taken_over() {
     let tls = r#"tls = { cert-file = "/c", key-file = "/k", ca-cert-file = "/a", port = 9500 }"#;
-    let both_ports = SPEC.replace("users.app", &format!("{tls}\nusers.app"));
+    let both_ports = SPEC.replace("users.app", &format!("{tls}\ndata-dir = \"/srv/cache\"\nusers.app"));
     let only_tls = both_ports.replace("port = 9500", "port = 9500, plain-port = false");
     for old in [both_ports, only_tls] {
         let steps = between(&old, &old.replace("users.app", "port = 8600\nusers.app"));

@@ -8,10 +8,12 @@ use std::sync::Mutex;
 
 use cachewright_test_servers::random::{self, Random};
 use cachewright_test_servers::servers::{Engine, Servers};
+use cachewright_test_servers::wait::until;
 use serde_json::{Value, json};
 
 use super::clients::{Clients, Fill};
 use super::draft::{Draft, Login, Shape, remove};
+use super::failover::query;
 use super::fleet::{Fleet, Plan};
 use super::{script, servers};
 use crate::apply::changes::newest;
@@ -167,7 +169,13 @@ fn assert_keeps_data_dirs(old: &Draft, edits: &[Draft]) {
     }
 
     // Stopped servers cannot report their directories.
-    assert_eq!(fleet.run(old, &["down"]).code, Some(0), "{}", fleet.transcript);
+    let access = fleet.admin_access();
+    for address in fleet.servers.values() {
+        query::<()>(&access, address, &["SHUTDOWN"]);
+    }
+    until("the units have stopped", || {
+        fleet.plan(old).is_some_and(|plan| plan.has("start") && !plan.has("wait"))
+    });
     for edit in edits {
         let planned = fleet.plan(edit).unwrap_or_else(|| panic!("{}", fleet.transcript)).outline();
         assert!(planned.contains(REFUSAL), "{}{planned}", edit.text());

@@ -204,8 +204,9 @@ impl Fleet {
 
     /// Adds the `data-dir` lines that `diff` asks for to the only deployment of `new`.
     pub(super) fn keep_data_dirs(&mut self, new: &mut Draft) {
-        let printed = self.diff(new).out;
-        let line = regex::Regex::new(r#"`nodes\.([\w-]+)\.data-dir = \\"([^\\]+)"#).unwrap();
+        self.write(new, "new.toml", "new-pins.toml");
+        let printed = self.run(&self.draft.clone(), &["diff", "new.toml"]).out;
+        let line = regex::Regex::new(r#"(?m)^ +nodes\.(\S+)\.data-dir = "(.+)"$"#).unwrap();
         for found in line.captures_iter(&printed) {
             let deployments = new.root[new.server.engine.name()].as_object_mut().unwrap();
             deployments.values_mut().next().unwrap()["nodes"][&found[1]]["data-dir"] = json!(found[2]);
