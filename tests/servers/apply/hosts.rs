@@ -246,5 +246,5 @@ fn edits_that_the_host_would_fail_are_refused_first_as_root() {
     site.spec = Spec { server: newest(Engine::Valkey), ..spec };
     assert_refused(&site.run(&["plan"]), "nodes.h1.data-dir = \"/var/lib/redis/cache-6379\"");
     site.spec.extra = "data-dir = '/var/lib/redis/cache-6379'".to_owned();
-    assert_refused(&site.run(&["plan"]), "the user valkey cannot write to /var/lib/redis/cache-6379");
+    assert_refused(&site.run(&["plan"]), "If it has run as another user, keep that `service.user`");
 }

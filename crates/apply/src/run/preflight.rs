@@ -15,7 +15,7 @@ use crate::host::{Host, HostError};
 use crate::node::DeclaredNode;
 use crate::steps::backup_timer::check_backup_hosts;
 use crate::steps::seed::seed;
-use crate::steps::snapshot::{check_access, check_room};
+use crate::steps::snapshot::check_room;
 use crate::{Error, HostProblem};
 
 /// Checks the hosts of all nodes that get files or are started, and returns all problems at once.
@@ -68,24 +68,18 @@ fn check_node(
     if let Some(error) = on_host.and_then(|on_host| on_host.data_dir_error.as_ref())
         && !found.iter().any(|problem| problem.starts_with(error))
     {
-        found.push(format!("cannot tell whether {group}/{name} has data: {error}"));
+        found.push(format!("cannot tell whether {group}/{name} has data: {error}. If it has run as another user, keep that `service.user`"));
     }
     found.extend(missing_admin(fleet, node));
     // For a stopped node, the plan takes such a unit over.
     if on_host.is_some_and(|on_host| on_host.unit == UnitState::Active) {
         found.extend(check_new_ports(fleet, node, host)?);
     }
-    let has_step = |operation: Operation| {
-        steps
-            .iter()
-            .any(|step| step.operation == operation && step.group == group && step.nodes.contains(name))
-    };
-    if found.is_empty() && has_step(Operation::Snapshot) {
-        found.extend(check_access(fleet, node, host)?);
-    }
 
     // The server will not start with files that the plan sets aside, so those must not be checked.
-    let loses_files = has_step(Operation::SetAside);
+    let loses_files = steps.iter().any(|step| {
+        step.operation == Operation::SetAside && step.group == group && step.nodes.contains(name)
+    });
     let member = fleet.group(&group).and_then(|group| group.member(name));
     let migrates = member.is_some_and(|member| member.work.migrates);
     // Only stopped servers need this check: a running one has been compared with the version in the spec.

@@ -112,26 +112,6 @@ fn restore_script(variables: &str) -> String {
     format!("#!/bin/sh\n{variables}\n{}\n{RESTORE_SCRIPT}", scripts::TOOLS.text)
 }
 
-/// The problem if the node's user cannot work in the directory that its server has now, as when the user changes too.
-pub(crate) fn check_access(
-    fleet: &Fleet<'_>,
-    node: &DeclaredNode<'_>,
-    host: &dyn Host,
-) -> Result<Option<String>, HostError> {
-    let config = fleet.observed(&node.node.group_dir(), &node.node.id().0).and_then(ObservedNode::config);
-    let Some(dir) = config.and_then(|config| config.text(DIR)) else { return Ok(None) };
-    match host.run(node.service(), &["test", "-w", &dir]) {
-        Ok(_) => Ok(None),
-        Err(HostError::Failed(_)) => Ok(Some(format!(
-            "{}: the user {} cannot write to {dir}, so no snapshot can be kept before the upgrade: set `service.user` to \
-             the user that the server has now",
-            node.node.name(),
-            node.service().user
-        ))),
-        Err(error) => Err(error),
-    }
-}
-
 /// The file systems that are too full for the snapshots of a plan.
 pub(crate) fn check_room(fleet: &Fleet<'_>, steps: &[Step]) -> Result<Vec<HostProblem>, Error> {
     // By host and mount point.
