@@ -50,7 +50,7 @@ try_certificates() (
         printf '%s\n' 'save ""' 'dbfilename none' 'tls-cluster no' 'loglevel warning'
         # The bus asks for a client certificate, whatever this setting says.
         [ "$(setting tls-cluster no "$working")" = no ] || echo 'tls-auth-clients yes'
-    } | LC_ALL=C timeout 30 "$binary" - 2>&1 &
+    } | LC_ALL=C timeout 30 "$binary" - --protected-mode yes 2>&1 &
     for _ in $(seq 100); do
         reply=$(handshake 127.0.0.1 "$trial" PING)
         has "$reply" 'Connection refused' && kill -0 "$!" 2>/dev/null || break
