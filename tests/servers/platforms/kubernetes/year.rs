@@ -104,9 +104,11 @@ fn pods_are_left_alone_as_root() {
             image(Engine::Redis)
         );
         let cache = format!("{container}\nreplicas = 2");
-        let text =
-            spec(server(Engine::Redis), [&container, &cache, &container]).replace("'nothing'", "'host'");
-        release.apply(&format!("name = 'test'\nplatform = 'kubernetes'\n{text}"));
+        let text = spec(server(Engine::Redis), [&container, &cache, &container]);
+        let text = format!("name = 'test'\nplatform = 'kubernetes'\n{text}");
+        // This spreads the pods. `drift` must not get it: after a failover, only an operator spreads the primaries again.
+        release.apply(&text.replace("survives = 'nothing'", "survives = 'host'"));
+        release.write_spec(&text);
         live_through(&Pods(release), &files, NAMES, issued);
     });
 }
