@@ -736,3 +736,14 @@ fn a_finding_points_into_the_response_of_aws() {
     }
     insta::assert_snapshot!(transcript(dir.path(), &["check", "aws"]));
 }
+
+#[test]
+fn replicas_that_name_the_default_user_give_it_their_password() {
+    let spec = "name = 'shop'\nplatform = 'compose'\n[redis.kv]\nversion = '7.4'\ntopology = 'replicated'\nreplicas = 1\n\
+                replication = { user = 'default', password.env = 'PASSWORD' }";
+    let dir = TempDir::new().unwrap();
+    std::fs::write(dir.path().join("spec.toml"), spec).unwrap();
+    assert_eq!(run_in(dir.path(), &["render", "spec.toml", "-o", "out"]).code, Some(0));
+    let variables = std::fs::read_to_string(dir.path().join("out/kv/kv-0/start.vars")).unwrap();
+    assert!(variables.contains("requirepass  PASSWORD"), "{variables}");
+}

@@ -811,6 +811,13 @@ pub struct Login {
     pub password: Spanned<SecretRef>,
 }
 
+impl Login {
+    /// Whether it is for the default user, by name or for lack of one.
+    pub fn is_default_user(&self) -> bool {
+        self.user.as_ref().is_none_or(|user| user.value == DEFAULT_USER)
+    }
+}
+
 /// TLS of a deployment or a sentinel set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tls {

@@ -106,7 +106,7 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
             // If replicas log in as the default user, the replication password is also the default user's password
             // (`derived::shared` in lowering).
             let replica_password =
-                inputs.replication.filter(|login| login.user.is_none()).map(|login| &login.password);
+                inputs.replication.filter(|login| login.is_default_user()).map(|login| &login.password);
             users.push(builtin_default_user(inputs.target, inputs.requirepass.or(replica_password), span));
         } else {
             users.push(disabled_default_user(inputs, span));
@@ -283,7 +283,7 @@ fn check_default_user_logins(inputs: &UserInputs<'_>, users: Span) -> Vec<Diagno
     let mut diagnostics = Vec::new();
     for (login, actor, key) in logins {
         let Some(login) = login else { continue };
-        if login.user.as_ref().is_some_and(|user| user.value != DEFAULT_USER) {
+        if !login.is_default_user() {
             continue;
         }
         let title = format!("{actor} in as the default user, which is off");

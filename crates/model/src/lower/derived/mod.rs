@@ -99,7 +99,8 @@ pub(super) fn deployment_settings(
                 Derivation::Replication,
                 user.span,
             ));
-        } else if spec.users.is_empty() {
+        }
+        if login.is_default_user() && spec.users.is_empty() {
             // Replicas authenticate as the default user, so it needs their password.
             settings.push(setting_from_secret(REQUIREPASS, &login.password, Derivation::Replication));
         }
