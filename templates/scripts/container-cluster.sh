@@ -13,8 +13,11 @@ will_be_primary() {
 # primary, so the node starts with a closed port for all others.
 forget_addresses() {
     [ -f "$cluster_file" ] || return 0
-    awk '$1 != "vars" && $3 !~ /myself/ { sub(/^[^,]*/, "127.0.0.1:1@1", $2) } { print }' "$cluster_file" >"$cluster_file.new" &&
-        sync "$cluster_file.new" && mv "$cluster_file.new" "$cluster_file"
+    # From 7.2 on, the TLS port is in a field of its own. A replica that kept it would connect to itself, and block.
+    awk '
+        $1 != "vars" && $3 !~ /myself/ { sub(/^[^,]*/, "127.0.0.1:1@1", $2); sub(/,tls-port=[1-9][0-9]*/, ",tls-port=1", $2) }
+        { print }
+    ' "$cluster_file" >"$cluster_file.new" && sync "$cluster_file.new" && mv "$cluster_file.new" "$cluster_file"
 }
 
 # Prints the replicas that would lose their data by copying this node, because their primary had its address.
@@ -122,9 +125,19 @@ join_cluster() (
     ! has_joined || : >"$here/joined"
 )
 
+# A replica that learns the new address of its primary from a third node keeps replicating from the old one (Redis 7.4).
+follow_moved_primary() {
+    id=$(own_line "$view" | cut -d ' ' -f 4)
+    current=$(printf '%s\n' "$view" | awk -v id="$id" '$1 == id && $3 == "master" { sub(/:[0-9]*@.*/, "", $2); print $2 }')
+    [ -n "$current" ] || return 0
+    followed=$(field "$(own INFO replication)" master_host)
+    [ "${followed:-$current}" = "$current" ] || say "following the primary to $current: $(own CLUSTER REPLICATE "$id")"
+}
+
 maintain() {
     while :; do
         view=$(own CLUSTER NODES)
+        follow_moved_primary
         if has "$view" myself && { [ ! -e "$here/joined" ] || has "$view" 'fail\|noaddr\|disconnected'; }; then
             join_cluster
         fi
