@@ -3,6 +3,7 @@
 
 : "${certificates:?}" # a list of RECORD PATH: see record_certificates
 : "${turn=}"          # INDEX COUNT: the place of a sentinel in its set
+: "${is_tls_client=}" # whether the servers of a sentinel ask for its certificate
 # Sentinels restart one after the other, this far apart by the clock, so that the others keep their quorum.
 turn_seconds=4
 
@@ -48,8 +49,9 @@ try_certificates() (
         grep '^tls-' "$working"
         printf '%s\n' 'port 0' "tls-port $trial" 'bind 127.0.0.1' 'user default off resetpass -@all' 'maxclients 8'
         printf '%s\n' 'save ""' 'dbfilename none' 'tls-cluster no' 'loglevel warning'
-        # The bus asks for a client certificate, whatever this setting says.
-        [ "$(setting tls-cluster no "$working")" = no ] || echo 'tls-auth-clients yes'
+        # The bus asks for a client certificate, whatever this setting says. Nobody asks a server without peers.
+        [ -n "$peers" ] || echo 'tls-auth-clients no'
+        [ "$is_tls_client$(setting tls-cluster no "$working")" = no ] || echo 'tls-auth-clients yes'
     } | LC_ALL=C timeout 30 "$binary" - --protected-mode yes 2>&1 &
     for _ in $(seq 100); do
         reply=$(handshake 127.0.0.1 "$trial" PING)
@@ -57,7 +59,7 @@ try_certificates() (
         sleep 0.1
     done
     if ! is_accepted "$reply"; then
-        echo "refused: a client with the new files gets: ${reply##*"$trial: "}"
+        echo "refused: the new one must be valid now, from an authority in the CA file, and for clients too if peers ask for it (${reply##*"$trial: "})"
     elif is_authority_new; then
         echo 'refused: peers and clients do not trust its authority yet: see `cachewright explain tls#change-the-authority`'
     fi
@@ -68,7 +70,8 @@ try_certificates() (
 # Whether the CA file that was loaded last refuses the new certificate. That does not matter once the old one has expired.
 is_authority_new() {
     [ -s "$work/.loaded-ca" ] || return
-    set -- --cacert "$work/.loaded-ca" PING
+    # The directory has no certificates under hashed names, and replaces that of the spec.
+    set -- --cacert "$work/.loaded-ca" --cacertdir "$work" PING
     ! is_accepted "$(handshake 127.0.0.1 "$trial" "$@")" &&
         ! has "$(handshake "$own_host" "$(setting tls-port '' "$working")" "$@")" 'certificate verify failed'
 }
@@ -99,6 +102,6 @@ reload_on_host() {
     # shellcheck disable=SC2086 # a list of names
     load ${client_parts?}
     connect
-    reload_certificates || give_up "the old certificate stays in use: $problem"
+    reload_certificates || give_up "the old certificate stays in use until the next restart: $problem"
     [ "$kind" = sentinel ] || record_certificates
 }

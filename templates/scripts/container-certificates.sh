@@ -20,9 +20,9 @@ watch_certificates() {
             copy_client_files
             say 'loading the renewed certificate'
             [ "$kind" != sentinel ] || kill -HUP $$
-        elif [ "$problem" != "$said" ]; then
-            say "the old certificate stays in use: $problem"
+        elif [ "$problem$found" != "$said" ]; then
+            say "the old certificate stays in use until the next restart: $problem"
         fi
-        said=$problem
+        said=$problem$found
     done
 }

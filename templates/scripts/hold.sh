@@ -10,9 +10,11 @@ orphan_seconds=120
 can_hold() {
     has_part host || return 0
     [ -n "$program${CACHEWRIGHT_HOLD-}" ] || return
+    # The release ends with the process of PROGRAM, which a daemon leaves at once.
+    [ -z "$program" ] || [ "$(setting daemonize no "$next")" = no ] || return
     find_client
     value=''
-    [ -z "${admin_login?}" ] || secret "${admin_login#* }"
+    case ${admin_login?} in default) value=none ;; ?*) secret "${admin_login#* }" ;; esac
     [ -z "$no_client" ] && { [ -z "$users" ] || [ -n "$value" ]; }
 }
 

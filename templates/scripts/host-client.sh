@@ -1,6 +1,6 @@
 # Lets the scripts on a host send commands to the running server and its peers. container.sh has the same functions.
 
-: "${admin_login?}"    # USER SOURCE; empty if the login of the replicas has to do
+: "${admin_login?}"    # USER SOURCE, or `default` without a password; empty if the login of the replicas has to do
 : "${sentinel_login=}" # the same for the user of the sentinels: an admin may lack their channel
 
 # ask HOST PORT COMMAND...: prints the response of a node of this deployment.
@@ -14,7 +14,7 @@ send() {
     shift 2
     case $1 in PUBLISH | SUBSCRIBE) account=${sentinel_login:-$account} ;; esac
     value=''
-    [ -z "$account" ] || secret "${account#* }"
+    case $account in default) password='' ;; ?*) secret "${account#* }" ;; esac
     # The last `--user` counts.
     [ -z "$value" ] || { password=$value && set -- --user "${account%% *}" "$@"; }
     eval "call $client_options" '"$@"'

@@ -133,7 +133,9 @@ fn initial_primary_change(before: &Deployment, after: &Deployment) -> Option<Cha
 fn stalled_rollout(old: &AnyNode<'_>, new: &AnyNode<'_>) -> Option<Change> {
     let must_roll =
         new.platform().has_containers() && old.deployment.has_replicas() && new.deployment.has_replicas();
-    if !must_roll || !(refuses_replica(old, new) || refuses_replica(new, old)) {
+    // Replicas that never could log in are a finding of `check`, and no result of the edit.
+    let is_broken = refuses_replica(old, old) || refuses_replica(new, new);
+    if !must_roll || is_broken || !(refuses_replica(old, new) || refuses_replica(new, old)) {
         return None;
     }
     let describe = |node: &AnyNode<'_>| match authentication(node.deployment, node.node) {

@@ -121,9 +121,14 @@ fn user_of_sentinels<'m>(model: &Model, deployment: &'m Deployment) -> Option<&'
     deployment.user(auth.user.as_ref().map_or(DEFAULT_USER, |user| user.value.as_str()))
 }
 
-/// `USER SOURCE`. `None` if the user has no password, or only its hash.
+/// `USER SOURCE`, or only `default` if that user needs no password. `None` for another user without one, or with only
+/// its hash.
 fn login(user: &User) -> Option<String> {
-    Some(login_as(&user.name.value, user.plain_password()?))
+    match user.plain_password() {
+        Some(password) => Some(login_as(&user.name.value, password)),
+        None if user.name.value == DEFAULT_USER && user.passwords.is_empty() => Some(DEFAULT_USER.to_owned()),
+        None => None,
+    }
 }
 
 fn login_as(user: &str, (SecretRef::Env(source) | SecretRef::File(source)): &SecretRef) -> String {

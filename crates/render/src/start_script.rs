@@ -9,7 +9,9 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, Model, Node, ReadConfig, Topology, User};
 use cachewright_servers::catalog::directive;
-use cachewright_servers::names::{ACLFILE, APPENDDIRNAME, DIR, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE};
+use cachewright_servers::names::{
+    ACLFILE, APPENDDIRNAME, DIR, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE, TLS_AUTH_CLIENTS,
+};
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::shell::quote;
 
@@ -279,7 +281,12 @@ fn sentinel_variables(renderer: &Renderer<'_>, set: &Deployment, sentinel: &Node
     let monitored = renderer.model.monitored_deployments(set).map(|(deployment, ..)| deployment);
     let others = set.nodes.iter().filter(|other| other.id != sentinel.id);
     let index = set.nodes.iter().take_while(|other| other.id != sentinel.id).count();
+    let asks_for_certificate = |(deployment, ..): (&Deployment, _, _)| {
+        let is_checked = |node| !deployment.config_for(node).has_flag(TLS_AUTH_CLIENTS, "no");
+        deployment.tls.is_some_and(|tls| tls.replication) && deployment.nodes.iter().any(is_checked)
+    };
     vec![
+        ("is_tls_client", flag(renderer.model.monitored_deployments(set).any(asks_for_certificate))),
         ("turn", format!("{index} {}", set.nodes.len())),
         ("peers", list(others.map(|other| replication_address(renderer.model, set, other)))),
         ("client_name", client_binary(set.target.engine).to_owned()),

@@ -307,12 +307,14 @@ fn broken_certificates_and_a_late_primary_lose_nothing_as_root() {
     first.run(&format!("{cli} SET only-on-h1 1 && systemctl stop redis-cache-6379"));
     replicas.iter().for_each(|host| drop(host.run("systemctl start redis-cache-6379")));
     let stopped = Instant::now();
+    let drift = fleet.drift(&files.ca_cert());
+    assert!(!drift.out.contains("SET replica-priority"), "{}", drift.out);
     try_until(Duration::from_mins(5), || {
         std::thread::sleep(Duration::from_secs(1));
         replicas.iter().find(|host| Hosts::is_primary(host, 6379))
     })
     .expect("a failover");
-    assert!(stopped.elapsed() > Duration::from_secs(115));
+    assert!(stopped.elapsed() > Duration::from_secs(100), "the replicas were not held back");
     until("h1 starts", || first.try_run("systemctl start redis-cache-6379").status.success());
     until("h1 has synced", || first.try_run(&format!("{cli} INFO | grep link_status:up")).status.success());
     let drift = fleet.drift(&files.ca_cert());

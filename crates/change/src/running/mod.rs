@@ -7,14 +7,15 @@ pub mod serving;
 
 use std::collections::BTreeMap;
 
-use cachewright_live::{Counters, Error, Identity, NodeState};
+use cachewright_live::{Counters, Error, Identity, NodeState, ServerState};
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
+use cachewright_model::{AnyNode, Checked, Model, NodeKind, ReadConfig, SecretSource};
+use cachewright_servers::names::REPLICA_PRIORITY;
 
 use self::certificate::HostCertificates;
 pub use self::group::monitor::monitor_commands;
 pub use self::server::{check_working_dir, compare_version, expect_options_of_units, hidden_settings};
-use crate::{Change, SecretCache, Subject, managed};
+use crate::{Change, ChangeClass, SecretCache, Subject, managed};
 
 /// The result of the comparison for one node.
 #[derive(Debug, Clone)]
@@ -106,6 +107,19 @@ pub fn compare_alone(
     report.outcome
 }
 
+/// hold.sh gives a restarted replica the priority 0 until it has synced. A command that raises it would let Sentinel promote
+/// old data.
+fn expect_held_replica(changes: &mut [Change], node: &AnyNode<'_>, reported: &ServerState) {
+    let is_held = node.deployment.is_monitored()
+        && reported.config.number(REPLICA_PRIORITY) == Some(0)
+        && reported.observed.upstream().is_some_and(|upstream| !upstream.is_up);
+    for change in changes.iter_mut().filter(|change| is_held && change.is_setting(REPLICA_PRIORITY)) {
+        change.class = ChangeClass::Expected;
+        change.action = None;
+        change.note = Some("it has not synced yet, so Sentinel must not promote it".to_owned());
+    }
+}
+
 /// Compares a single node with the model. `group` has the checks that span nodes.
 fn compare_node(
     model: &Model,
@@ -129,6 +143,7 @@ fn compare_node(
                     change.action = None;
                 }
             }
+            expect_held_replica(&mut changes, node, reported);
             changes.extend(serving::compare(reported));
             Ok(changes)
         }

@@ -39,6 +39,7 @@ fn lower(
     });
     let sentinel = if extra_keys.contains("# sentinel too") { login.clone() } else { None };
     let inputs = UserInputs {
+        has_tls: false,
         is_watched: false,
         platform: crate::spec::Platform::default(),
         samples_keys: false,

@@ -5,7 +5,7 @@
 //! `migration.rs`.
 
 use cachewright_change::Risk;
-use cachewright_live::SetProblem;
+use cachewright_live::{Link, SetProblem};
 
 use crate::group::{Group, GroupKind, Member};
 use crate::step::{Operation, Warning};
@@ -247,7 +247,10 @@ impl Planner<'_> {
             let differs =
                 member.is_declared && member.is_running() && member.priority != member.wanted_priority;
             // A priority of 0 keeps a replica on trial from being promoted, and must stay until the trial ends.
-            differs && is_due(member) && !self.group().is_on_trial(member)
+            // So must that of a restarted replica, until it has synced: see hold.sh.
+            let is_held =
+                member.priority == 0 && (member.has_link(Link::Down) || member.has_link(Link::Syncing));
+            differs && is_due(member) && !self.group().is_on_trial(member) && !is_held
         });
         for member in due {
             let ends_temporary_role = member.priority >= TEMPORARY_PRIORITY_BASE;
