@@ -87,7 +87,10 @@ alive() {
 
 # shellcheck disable=SC2086 # a list of names
 load $container_parts
-[ "$1" = run ] || { "$1"; exit; }
-prepare
-with_part certificates watch_certificates &
-serve
+if [ "$1" = run ]; then
+    prepare
+    with_part certificates watch_certificates &
+    serve
+else
+    "$1"
+fi

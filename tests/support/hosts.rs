@@ -176,7 +176,9 @@ impl TestHosts {
     pub(crate) fn power_on(hosts: &[&TestHost]) {
         let containers: Vec<&str> = hosts.iter().map(|host| host.container.as_str()).collect();
         docker(&[&["start"][..], &containers].concat());
-        hosts.iter().for_each(|host| host.wait_for_sshd());
+        for host in hosts {
+            host.wait_for_sshd();
+        }
     }
 
     /// The path of an ssh configuration that logs in to the hosts as `ops`, who may use sudo.

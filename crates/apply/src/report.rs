@@ -116,9 +116,7 @@ pub fn error(error: &Error, invocation: &Invocation<'_>, options: HumanOptions) 
         Error::TimedOut { group, reason } if reason.problem == Problem::NotPromoted => {
             invocation.failover(group)
         }
-        Error::TimedOut { reason, .. } if timeout_help(&reason.problem, invocation).is_none() => {
-            invocation.drift()
-        }
+        Error::TimedOut { .. } if help.is_empty() => invocation.drift(),
         _ => String::new(),
     };
     if !help.is_empty() {

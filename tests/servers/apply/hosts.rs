@@ -238,8 +238,10 @@ fn edits_that_the_host_would_fail_are_refused_first_as_root() {
     let spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Standalone);
     let spec = Spec { persists: true, has_package_defaults: true, tls: Some(TlsPorts::OnlySecond), ..spec };
     let mut site = Site::on_hosts(spec.clone(), 1);
-    host(&site, 1)
-        .run(&format!("systemd-run --unit other {} --bind 127.0.0.1", spec.server.binary.display()));
+    host(&site, 1).run(&format!(
+        "systemd-run -E LC_ALL=C --unit other {} --bind 127.0.0.1",
+        spec.server.binary.display()
+    ));
     site.apply("");
     site.spec.tls = None;
     assert_refused(&site.run(&["plan"]), "needs port 6379, but other.service listens there");

@@ -303,9 +303,15 @@ fn broken_certificates_and_a_late_primary_lose_nothing_as_root() {
 
     let cli = format!("REDISCLI_AUTH={PASSWORD} redis-cli --tls --cacert /etc/tls/ca.pem --user admin");
     let replicas = [second, third];
-    replicas.iter().for_each(|host| drop(host.run("systemctl stop redis-cache-6379")));
+    // An empty replica would never be promoted.
+    first.run(&format!("{cli} SET everywhere 1"));
+    for host in replicas {
+        host.run("systemctl stop redis-cache-6379");
+    }
     first.run(&format!("{cli} SET only-on-h1 1 && systemctl stop redis-cache-6379"));
-    replicas.iter().for_each(|host| drop(host.run("systemctl start redis-cache-6379")));
+    for host in replicas {
+        host.run("systemctl start redis-cache-6379");
+    }
     let stopped = Instant::now();
     let drift = fleet.drift(&files.ca_cert());
     assert!(!drift.out.contains("SET replica-priority"), "{}", drift.out);

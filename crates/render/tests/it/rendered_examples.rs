@@ -51,14 +51,14 @@ fn count_rendered_lines(spec: &str) -> usize {
 #[test]
 fn outputs_stay_short() {
     let shop = count_lines(&render("shop/production.toml"));
-    assert!(shop <= 4500, "{shop}");
+    assert!(shop <= 4600, "{shop}");
 
     let cache = count_rendered_lines(
         "format = 1\nname = 'x'\nplatform = 'kubernetes'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
          purpose = 'cache'\nconfig = { maxmemory = '1gb', maxmemory-policy = 'allkeys-lru', save = [] }\n\
          users.app = { passwords.env = 'P', rules = '~* +@all' }",
     );
-    assert!(cache <= 670, "{cache}");
+    assert!(cache <= 690, "{cache}");
 
     // One more shard must add few lines.
     for platform in ["hosts", "compose", "kubernetes"] {
