@@ -109,6 +109,15 @@ forget_failed_nodes() {
         done
 }
 
+# A replica that learns the new address of its primary from a third node keeps replicating from the old one (Redis 7.4).
+follow_moved_primary() {
+    id=$(own_line "$view" | cut -d ' ' -f 4)
+    current=$(printf '%s\n' "$view" | awk -v id="$id" '$1 == id && $3 == "master" { sub(/:[0-9]*@.*/, "", $2); print $2 }')
+    [ -n "$current" ] || return 0
+    followed=$(field "$(own INFO replication)" master_host)
+    [ "${followed:-$current}" = "$current" ] || say "following the primary to $current: $(own CLUSTER REPLICATE "$id")"
+}
+
 # Whether this node has its role, and the cluster serves all slots.
 has_joined() {
     has "$(own CLUSTER INFO)" '^cluster_state:ok' || return
@@ -124,15 +133,6 @@ join_cluster() (
     view=$(own CLUSTER NODES)
     ! has_joined || : >"$here/joined"
 )
-
-# A replica that learns the new address of its primary from a third node keeps replicating from the old one (Redis 7.4).
-follow_moved_primary() {
-    id=$(own_line "$view" | cut -d ' ' -f 4)
-    current=$(printf '%s\n' "$view" | awk -v id="$id" '$1 == id && $3 == "master" { sub(/:[0-9]*@.*/, "", $2); print $2 }')
-    [ -n "$current" ] || return 0
-    followed=$(field "$(own INFO replication)" master_host)
-    [ "${followed:-$current}" = "$current" ] || say "following the primary to $current: $(own CLUSTER REPLICATE "$id")"
-}
 
 maintain() {
     while :; do

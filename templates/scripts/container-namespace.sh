@@ -24,6 +24,7 @@ here=${0%/*}
 # Prints a line for each pod. A lost one gets a multicast address (RFC 5771), to which a connection fails at once.
 look_up_pods() {
     number=0
+    # shellcheck disable=SC2013 # names have no blanks
     for name in $(grep -ohs "[a-z0-9.-]*$own" "$here"/*.conf "$here"/*.vars /data/*/*.conf | sort -u); do
         number=$((number + 1))
         { address=$(timeout 5 getent -s dns ahosts "$name"); address=${address%% *}; echo "${address:-233.252.0.$number} $name # peer"; } &
