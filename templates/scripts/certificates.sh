@@ -49,7 +49,7 @@ try_certificates() (
         grep '^tls-' "$working"
         printf '%s\n' 'port 0' "tls-port $trial" 'bind 127.0.0.1' 'user default off resetpass -@all' 'maxclients 8'
         printf '%s\n' 'save ""' 'dbfilename none' 'tls-cluster no' 'loglevel warning'
-        # The bus asks for a client certificate, whatever this setting says. Nobody asks a server without peers.
+        # The bus asks for a client certificate, whatever this setting says. A server without peers shows none.
         [ -n "$peers" ] || echo 'tls-auth-clients no'
         [ "$is_tls_client$(setting tls-cluster no "$working")" = no ] || echo 'tls-auth-clients yes'
     } | LC_ALL=C timeout 30 "$binary" - --protected-mode yes 2>&1 &

@@ -44,9 +44,11 @@ pub(crate) fn cachewright() -> Command {
 }
 
 /// A program with the strict umask of a hardened machine, and with a locale that is not installed, as after ssh.
+/// `PRELOAD` is an `LD_PRELOAD` that does not apply to the shell.
 fn in_ordinary_shell(program: &Path) -> Command {
+    let script = r#"umask 027 && { [ -z "$PRELOAD" ] || export LD_PRELOAD="$PRELOAD"; } && exec "$0" "$@""#;
     let mut command = Command::new("/bin/sh");
-    command.args(["-c", r#"umask 027 && exec "$0" "$@""#]).arg(program);
+    command.args(["-c", script]).arg(program);
     command.env("LANG", MISSING_LOCALE).env_remove("LC_ALL").env_remove("LC_COLLATE");
     command.env_remove("NO_COLOR").env_remove("REDISCLI_AUTH").stdin(Stdio::null());
     command

@@ -120,7 +120,7 @@ impl GatedRun {
         let output = dir.path().join("output");
         let listener = UnixListener::bind(&socket).unwrap();
         let file = File::create(&output).unwrap();
-        command.env("LD_PRELOAD", &*LIBRARY).env("GATE_SOCKET", socket);
+        command.env("PRELOAD", &*LIBRARY).env("GATE_SOCKET", socket);
         let child = command.stdout(file.try_clone().unwrap()).stderr(file).spawn().unwrap();
 
         let shared = Arc::<Shared>::default();

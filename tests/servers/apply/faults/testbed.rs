@@ -42,6 +42,8 @@ pub(super) struct Task {
 impl Testbed {
     pub(super) fn new(setup: Setup) -> Self {
         let mut spec = Spec::new(setup.server, setup.topology);
+        // A testbed moves between threads, and only the first could resolve the names of its hosts.
+        spec.uses_host_names = false;
         // Snapshots are the worst case: a killed server comes back with data, but not with all of it.
         spec.set("save", "[\"3600 1\"]");
         let down_after = if setup.is_on_hosts { DOWN_AFTER_ON_HOSTS } else { LOCAL_DOWN_AFTER };
