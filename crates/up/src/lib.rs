@@ -13,6 +13,7 @@ mod modules;
 pub mod report;
 mod rewrite;
 
+use std::ffi::OsStr;
 use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::{DirBuilderExt, symlink};
 use std::path::{Path, PathBuf};
@@ -116,11 +117,16 @@ impl LocalFleet {
 
     /// The host through which `apply` runs the servers at this loopback address, as plain processes.
     pub fn host(&self, address: &str, known_secrets: &KnownSecrets) -> Box<dyn Host> {
-        Box::new(self.process_host(self.path("units").join(address), known_secrets.clone()))
+        Box::new(self.process_host(address.as_ref(), known_secrets.clone()))
     }
 
-    fn process_host(&self, dir: PathBuf, known_secrets: KnownSecrets) -> ProcessHost {
-        ProcessHost { dir, known_secrets, sasl_dir: self.secrets_dir() }
+    fn process_host(&self, address: &OsStr, known_secrets: KnownSecrets) -> ProcessHost {
+        ProcessHost {
+            dir: self.path("units").join(address),
+            data_root: self.path("data").join(address),
+            known_secrets,
+            sasl_dir: self.secrets_dir(),
+        }
     }
 
     /// Makes a client trust the certificate of these servers, unless the command line says otherwise. A spec cannot
@@ -151,7 +157,7 @@ impl LocalFleet {
             .into_iter()
             .flatten()
             .flatten()
-            .map(|entry| self.process_host(entry.path(), KnownSecrets::default()));
+            .map(|entry| self.process_host(&entry.file_name(), KnownSecrets::default()));
         let count = hosts.map(|host| host.kill_all()).sum::<Result<usize, _>>()?;
         for name in ["clients", "units", "files", "data", "secrets", "tls"] {
             // A directory that does not exist is no error.

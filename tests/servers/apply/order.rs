@@ -247,8 +247,14 @@ fn heavy_a_sentinel_set_keeps_its_keys_under_a_new_name_and_on_new_ports() {
     fleet.succeed("up");
     fleet.query("SET key value");
     let renamed = set.replace(".kv]", ".renamed]");
-    fleet.apply(&renamed, "takeover,lockout");
+    fleet.write_spec(&renamed);
+    let refusal = fleet.run("apply --local --yes --accept=takeover,lockout");
+    assert_refused(&refusal, "cannot get another data directory");
+    let kept_dirs: String =
+        refusal.err.split_inclusive('\n').filter(|line| line.contains(".data-dir = ")).collect();
+    fleet.apply(&format!("{renamed}{kept_dirs}"), "takeover,lockout");
     assert_eq!(fleet.query("GET key"), "value");
+    // The servers on the new port are new ones. They copy the keys into directories of their own.
     fleet.apply(&format!("{renamed}port = 6400"), "removal");
     assert_eq!(fleet.query("GET key"), "value");
 }

@@ -57,6 +57,10 @@ pub trait Host: Send + Sync {
 
     /// Where root keeps the password with which `apply` logs in to the server of a unit.
     fn admin_file(&self, unit: &str) -> String;
+    /// What `--local` has put before the data directories of the spec.
+    fn data_root(&self) -> Option<String> {
+        None
+    }
     /// Where the kernel settings go, if the host takes them.
     fn sysctl_path(&self) -> Option<String>;
     /// The names and texts of all units with `X-Cachewright=`.

@@ -40,6 +40,8 @@ const LOG_LINES: usize = 12;
 /// For each unit, `dir` has `UNIT`, `UNIT.log`, and `UNIT.pid`, on which the running process holds a lock.
 pub struct ProcessHost {
     pub dir: PathBuf,
+    /// The directory below which its servers have the data directories of the spec.
+    pub data_root: PathBuf,
     pub known_secrets: KnownSecrets,
     /// Where memcached finds its configuration for SASL, instead of /etc/sasl2.
     pub sasl_dir: PathBuf,
@@ -207,6 +209,10 @@ impl Host for ProcessHost {
             }
         }
         Ok(None)
+    }
+
+    fn data_root(&self) -> Option<String> {
+        Some(self.data_root.display().to_string())
     }
 
     fn sysctl_path(&self) -> Option<String> {

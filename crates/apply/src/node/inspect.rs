@@ -139,6 +139,7 @@ impl DeclaredNode<'_> {
             has_saved_data: has_saved_data || data_dir_error.is_some(),
             data_dir_error,
             other_data_dir,
+            data_root: host.data_root(),
             has_unsaved_writes: has_saved_data && self.has_unsaved_note(),
             snapshot_offset: if has_saved_data { self.snapshot_offset(host, &data_files) } else { None },
             files: data_files,

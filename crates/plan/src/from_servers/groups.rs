@@ -430,7 +430,8 @@ fn compare_with_spec(member: &mut Member, model: &Model, server: &ObservedNode<'
     let other_dir = server.other_data_dir(model, node);
     let keeps_data_dir = other_dir.is_none();
     if !server.may_leave_data_dir(node) {
-        member.work.dir_to_keep = other_dir;
+        let root = host.and_then(|host| host.data_root.as_deref()).unwrap_or_default();
+        member.work.dir_to_keep = other_dir.map(|dir| dir.strip_prefix(root).unwrap_or(&dir).to_owned());
     }
 
     // Old files in the data directory matter if the server is about to start on them: it is stopped, and no other unit

@@ -106,6 +106,8 @@ pub struct OnHost {
     /// The data directory in which one of our units has run this server, if the spec has another one. That unit is its
     /// own, or has its port.
     pub other_data_dir: Option<String>,
+    /// What `--local` has put before the data directories of the spec. Advice for the spec must leave it out.
+    pub data_root: Option<String>,
     /// Whether it is stopped, and has data files or an installed unit with another working file.
     pub has_saved_data: bool,
     /// For a unit that is not in the spec: whether it runs a server, and not a sentinel or memcached. Unless that
