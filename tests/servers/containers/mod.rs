@@ -195,7 +195,9 @@ fn only_faulty_units_fail_under_systemd_as_root() {
     // Only Debian's builds can notify systemd.
     let binary = Servers::get(Engine::Redis, "8.0").binary.canonicalize().unwrap();
     host.run("install -d -o redis /var/lib/redis");
-    host.write("/etc/systemd/system/redis.service.d/test.conf", "[Service]\nTimeoutStartSec=5");
+    // The host's locale is missing, which would stop the server before it shows the fault of its unit.
+    let settings = "[Service]\nTimeoutStartSec=5\nEnvironment=LC_ALL=C";
+    host.write("/etc/systemd/system/redis.service.d/test.conf", settings);
     for (name, symptom) in [
         ("notify-unit-unsupervised", "Result=timeout"),
         ("forking-unit-in-foreground", "Result=timeout"),

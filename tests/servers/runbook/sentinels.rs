@@ -222,6 +222,13 @@ fn heavy_a_node_is_added_after_a_failover() {
         // over.
         fleet.testbed.start(SERVERS, "c");
         assert_eq!(fleet.wait_until_stable(), "b", "{server}");
+        // A restarted replica has priority 0 until start.sh sees it in sync, and then gets that of the spec.
+        for host in ["a", "c"] {
+            wait::until("the replica is released", || {
+                replication_field(fleet.testbed.node(SERVERS, host), "slave_priority").as_deref()
+                    == Some("100")
+            });
+        }
         // With priority 0, `a` is never promoted, so `c` is the only candidate.
         fleet.testbed.node(SERVERS, "a").command(&["CONFIG", "SET", "replica-priority", "0"]);
         for sentinel in fleet.sentinels() {
