@@ -1,5 +1,7 @@
 //! The `backup` table in `check` and `diff`.
 
+use std::collections::BTreeSet;
+
 use cachewright_test_servers::files::temp_dir_with;
 
 use crate::support::cli::transcript;
@@ -35,6 +37,29 @@ fn no_server_gets_a_secret_of_the_repository() {
     let mut services = compose["services"].as_object().unwrap().clone();
     services.retain(|_, service| service["environment"].get("BACKUP").is_some());
     assert_eq!(services.keys().collect::<Vec<_>>(), ["jobs-backup"]);
+}
+
+#[test]
+fn the_cron_job_has_a_volume_for_each_mount() {
+    let plain = spec(
+        "kubernetes",
+        "to = 's3:https://s3.invalid/bucket', access-key-id.env = 'ID', secret-access-key.env = 'KEY'",
+    );
+    let tls = "tls = { cert-file = '/etc/tls/cert.pem', key-file = '/etc/tls/key.pem', ca-cert-file = '/etc/tls/ca.pem' }";
+    for text in [format!("{plain}{tls}"), plain] {
+        let dir = temp_dir_with(&[("spec.toml", &text)]);
+        let report = transcript(dir.path(), &["render", "spec.toml", "-o", "out"]);
+        let manifests = std::fs::read_to_string(dir.path().join("out/jobs/kubernetes.yaml")).expect(&report);
+        let job = manifests.split("\n---\n").find(|document| document.contains("kind: CronJob")).unwrap();
+        let job: serde_json::Value = serde_yaml_ng::from_str(job).unwrap();
+        let pod = &job["spec"]["jobTemplate"]["spec"]["template"]["spec"];
+        let names = |list: &serde_json::Value| -> BTreeSet<String> {
+            list.as_array().into_iter().flatten().map(|item| item["name"].to_string()).collect()
+        };
+        let mounts = names(&pod["containers"][0]["volumeMounts"]);
+        assert!(!mounts.is_empty());
+        assert_eq!(names(&pod["volumes"]), mounts);
+    }
 }
 
 #[test]
