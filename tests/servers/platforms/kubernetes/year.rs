@@ -33,7 +33,10 @@ impl Pods {
     /// Stops the pods as the shutdown of a node does: cleanly, but without regard to disruption budgets.
     fn shut_down(&self, node: &str) {
         self.0.kubectl(&format!("cordon {node}"));
-        self.0.kubectl(&format!("delete pods --field-selector=spec.nodeName={node}"));
+        let pods = format!("pods --field-selector=spec.nodeName={node}");
+        // kubectl's own wait can hang if a pod is replaced by one of the same name.
+        self.0.kubectl(&format!("delete {pods} --wait=false"));
+        self.0.wait_for_output(&format!("get {pods}"), "No resources found");
     }
 }
 
