@@ -13,7 +13,6 @@ mod modules;
 pub mod report;
 mod rewrite;
 
-use std::ffi::OsStr;
 use std::fs::{self, DirBuilder, File};
 use std::os::unix::fs::{DirBuilderExt, symlink};
 use std::path::{Path, PathBuf};
@@ -117,13 +116,18 @@ impl LocalFleet {
 
     /// The host through which `apply` runs the servers at this loopback address, as plain processes.
     pub fn host(&self, address: &str, known_secrets: &KnownSecrets) -> Box<dyn Host> {
-        Box::new(self.process_host(address.as_ref(), known_secrets.clone()))
+        Box::new(self.process_host(address, known_secrets.clone()))
     }
 
-    fn process_host(&self, address: &OsStr, known_secrets: KnownSecrets) -> ProcessHost {
+    /// The directory below which the host at this loopback address has the data directories of the spec.
+    fn data_root(&self, address: &str) -> PathBuf {
+        self.path("data").join(address)
+    }
+
+    fn process_host(&self, address: &str, known_secrets: KnownSecrets) -> ProcessHost {
         ProcessHost {
             dir: self.path("units").join(address),
-            data_root: self.path("data").join(address),
+            data_root: self.data_root(address),
             known_secrets,
             sasl_dir: self.secrets_dir(),
         }
@@ -153,11 +157,10 @@ impl LocalFleet {
 
     /// Kills all servers, deletes everything, and returns how many were running.
     pub fn destroy(&self) -> Result<usize, HostError> {
-        let hosts = fs::read_dir(self.path("units"))
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|entry| self.process_host(&entry.file_name(), KnownSecrets::default()));
+        let hosts =
+            fs::read_dir(self.path("units")).into_iter().flatten().flatten().map(|entry| {
+                self.process_host(&entry.file_name().to_string_lossy(), KnownSecrets::default())
+            });
         let count = hosts.map(|host| host.kill_all()).sum::<Result<usize, _>>()?;
         for name in ["clients", "units", "files", "data", "secrets", "tls"] {
             // A directory that does not exist is no error.

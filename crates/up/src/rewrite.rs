@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::Platform;
@@ -339,17 +339,18 @@ impl Rewriter<'_> {
         let real_dir = if node.platform().is_managed() {
             Some("/data".to_owned())
         } else if node.platform().has_plain_files() && node.config().is_some() {
-            Some(format!("/{}-{}", node.group_dir(), node.node.port))
+            // Without the name, because a rename does not move their real directory either.
+            Some(format!("/plain-{}", node.node.port))
         } else {
             NodeLayout::new(model, node).data_dir
         };
         let Some(real_dir) = real_dir else { return Ok(()) };
         let address = self.fleet.address(&model.host(node.host()).address);
-        let dir = format!("data/{address}{real_dir}");
+        let dir = format!("{}{real_dir}", self.fleet.data_root(&address).display());
         if let Some(table) = node_table(group, node) {
-            table.set("data-dir", self.path(&dir), node.node.span);
+            table.set("data-dir", text(&dir), node.node.span);
         }
-        create_dir(&self.fleet.path(&dir))
+        create_dir(Path::new(&dir))
     }
 
     /// Makes the deployment or sentinel set of `node` run an installed binary as the current user, with local files.

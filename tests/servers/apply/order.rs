@@ -238,6 +238,19 @@ fn a_new_port_for_a_standalone_server_is_a_loss() {
     assert_refused(&run, "add `--accept data-loss,removal` nothing was changed");
 }
 
+/// Their real directory does not depend on the name, so the local one must not either.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn plain_files_keep_their_keys_under_a_new_name() {
+    let fleet = CustomFleet::new(newest(Engine::Redis));
+    let spec = format!("platform = 'files'\n{}\nconfig.appendonly = true", standalone(6400));
+    fleet.write_spec(&spec);
+    fleet.succeed("up");
+    fleet.query("SET key value");
+    fleet.apply(&spec.replace(".kv]", ".renamed]"), "takeover,downtime");
+    assert_eq!(fleet.query("GET key"), "value");
+}
+
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_a_sentinel_set_keeps_its_keys_under_a_new_name_and_on_new_ports() {
