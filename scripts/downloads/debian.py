@@ -126,7 +126,11 @@ def wrap(dir, name):
     if is_static:
         wrapper.symlink_to(binary)
         return
-    command = shlex.join([str(loaders[0]), "--library-path", ":".join(map(str, libraries)), str(binary)])
+    options = ["--library-path", ":".join(map(str, libraries))]
+    if name == "haproxy":
+        # It runs itself again, and needs its libraries then too.
+        options += ["--argv0", str(wrapper)]
+    command = shlex.join([str(loaders[0]), *options, str(binary)])
     # With `exec`, the pid of the wrapper is that of the server.
     wrapper.write_text(f'#!/bin/sh\nunset LD_PRELOAD LD_LIBRARY_PATH\nexec {command} "$@"\n')
     wrapper.chmod(0o755)

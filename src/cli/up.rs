@@ -8,6 +8,7 @@ use cachewright_change::Risk;
 use cachewright_diagnostic::pluralize;
 use cachewright_plan::Goal;
 use cachewright_render::local_clients;
+use cachewright_render::proxy::local_proxies;
 use cachewright_up::{LocalFleet, report};
 use clap::ValueEnum;
 
@@ -54,6 +55,13 @@ pub(super) fn up(args: &LocalArgs, output: &mut Output) -> Exit {
             Err(errors) => return super::render::print_errors(&errors, &spec.compiled, output),
         };
         if let Err(error) = fleet.write_clients(&client_files) {
+            return output.usage_error(&error);
+        }
+        let proxy_files = match local_proxies(&spec.model) {
+            Ok(files) => files,
+            Err(errors) => return super::render::print_errors(&errors, &spec.compiled, output),
+        };
+        if let Err(error) = fleet.run_proxies(&spec.model, &proxy_files) {
             return output.usage_error(&error);
         }
         output.print(report::how_to_connect(&spec.model, fleet, &args.spec));

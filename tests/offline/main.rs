@@ -31,6 +31,7 @@ mod laws;
 mod output;
 mod platform_names;
 mod platforms;
+mod proxy;
 mod repository;
 mod review;
 mod rules;

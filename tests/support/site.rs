@@ -370,7 +370,9 @@ impl Site {
         {
             command.env(name, password_on_hosts(name));
         }
-        command.env("PATH", path_with_restic());
+        let mut path = repo_path(".tools/haproxy/bin").into_os_string();
+        path.extend([":".into(), path_with_restic()]);
+        command.env("PATH", path);
         command
     }
 

@@ -11,6 +11,7 @@ use cachewright_diagnostic::pluralize;
 use cachewright_model::{AnyNode, Deployment, Model, Node, SLOT_COUNT, Slots, Topology, ValueOrigin};
 use cachewright_plan::moved_slots;
 
+use super::platforms::changed;
 use super::{Diff, NodeDiff, ServerPair, declared_config};
 
 /// Adds the changes of all deployments that both specs have, except those in `skipped`. `diff` must already have the
@@ -44,6 +45,7 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
             changes.extend(access_changes((old, previous), (new, deployment)));
         }
         changes.extend(empty_replica(deployment, diff));
+        changes.extend(proxy_change((old, previous), (new, deployment)));
         for change in changes {
             diff.deployments.push((name.clone(), change.with_span(Some(deployment.name.span))));
         }
@@ -57,6 +59,38 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
             diff.deployments.push((pool.name.value.clone(), change.with_span(Some(pool.name.span))));
         }
     }
+}
+
+/// Reports a proxy that comes, goes or moves, or that must learn of other nodes.
+fn proxy_change(
+    (old, previous): (&Model, &Deployment),
+    (new, deployment): (&Model, &Deployment),
+) -> Option<Change> {
+    let before = old.proxy_address(previous);
+    let after = new.proxy_address(deployment);
+    let mut change = if before == after {
+        let checked = |model, deployment| {
+            (addresses(model, deployment), model.sentinels_of(deployment).map(|set| addresses(model, set)))
+        };
+        if after.is_none() || checked(old, previous) == checked(new, deployment) {
+            return None;
+        }
+        changed("proxy", "the old nodes".to_owned(), "the new nodes".to_owned())
+            .note("it only finds a primary that its file lists")
+    } else {
+        let [from, to] = [&before, &after].map(|address| {
+            address.as_ref().map_or("none".to_owned(), |address| format!("{}:{}", address.host, address.port))
+        });
+        changed("proxy", from, to)
+    };
+    if before.is_some() && before != after {
+        change =
+            change.risky(Hazard::new([Risk::Lockout], "clients of the proxy's old address cannot connect"));
+    }
+    if deployment.platform().has_hosts() {
+        change = change.action(Action::Manual("update HAProxy by hand".to_owned()));
+    }
+    Some(change)
 }
 
 /// Reports a server that starts without keys, and can be promoted like that. Under our units, the steps have this risk.

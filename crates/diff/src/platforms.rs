@@ -162,7 +162,7 @@ fn refuses_replica(primary: &AnyNode<'_>, replica: &AnyNode<'_>) -> bool {
     }
 }
 
-fn changed(name: &'static str, old: String, new: String) -> Change {
+pub(super) fn changed(name: &'static str, old: String, new: String) -> Change {
     Change::new(
         Subject::Runtime(name),
         ChangeClass::Changed,

@@ -108,6 +108,7 @@ pub mod parallel;
 pub mod peers;
 pub mod placement;
 mod platform;
+mod proxy;
 mod read_config;
 pub mod runtime;
 mod secret;
@@ -146,6 +147,7 @@ pub use self::managed::{
 pub use self::origin::{Derivation, Origin};
 pub use self::placement::slots::SLOT_COUNT;
 pub use self::platform::{Advice, Capabilities};
+pub use self::proxy::{PROXY_USER, Proxy};
 pub use self::read_config::ReadConfig;
 pub use self::secret::{NoSecrets, Secret, SecretOrigin, SecretSource};
 pub use self::server_config::{

@@ -55,6 +55,8 @@ pub enum Derivation {
     Observer,
     #[strum(to_string = "the backup table")]
     Backup,
+    #[strum(to_string = "the proxy table")]
+    Proxy,
     #[strum(to_string = "the TLS table")]
     Tls,
     #[strum(to_string = "`modules`")]

@@ -6,6 +6,9 @@ use super::{Goal, Group, GroupKind, Member, Operation, Step};
 const CLOSED: &str = "this closes the connections of clients, which must reconnect";
 const SWITCHOVER: &str = "clients lose their connections, and may get `READONLY` for a moment. They must ask the \
                           sentinels again, and retry: see `cachewright explain connect`";
+const SWITCHOVER_WITH_SCRIPT: &str = "every sentinel calls `client-reconfig-script` as `observer`, and none as `leader`. A \
+                                      script that only acts as the leader leaves its address on the old primary. Clients \
+                                      lose their connections, and must retry: see `cachewright explain connect`";
 const UNANNOUNCED_SWITCHOVER: &str =
     "clients lose their connections, and then get `READONLY` from the old primary";
 const MANUAL_FAILOVER: &str = "without Sentinel, you must point your clients to the new primary yourself. They lose \
@@ -31,6 +34,9 @@ fn note(group: &Group, goal: &Goal, operation: &Operation) -> Option<&'static st
             if had_slots =>
         {
             Some(CLUSTER_MAP)
+        }
+        Operation::SwitchOver { .. } if group.watchers.iter().any(|watcher| watcher.has_reconfig_script) => {
+            Some(SWITCHOVER_WITH_SCRIPT)
         }
         Operation::SwitchOver { .. } if !group.watchers.is_empty() => Some(SWITCHOVER),
         Operation::SwitchOver { .. } if matches!(goal, Goal::Failover { .. }) => Some(MANUAL_FAILOVER),

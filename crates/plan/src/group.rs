@@ -256,6 +256,8 @@ pub struct Watcher {
     /// The quorum that it has for the deployment, and that of the spec.
     pub quorum: usize,
     pub wanted_quorum: usize,
+    /// Whether the spec gives it a `client-reconfig-script` for the deployment.
+    pub has_reconfig_script: bool,
     /// `None` if it does not run, or does not monitor the deployment.
     pub view: Option<SentinelView>,
 }

@@ -5,10 +5,10 @@ use cachewright_model::{AnyNode, Deployment, Model, Topology};
 use cachewright_servers::names::RENAME_COMMAND;
 
 use crate::backend::by_platform;
-use crate::{backup, files};
+use crate::{backup, files, proxy};
 
 /// The findings of the rule `unsupported-on-platform`, apart from those that lowering reports, and what keeps
-/// the backup job from working.
+/// the backup job or a proxy from working.
 pub fn check(model: &Model) -> Vec<Diagnostic> {
     let mut found = Vec::new();
     for (backend, deployments) in by_platform(&model.deployments) {
@@ -18,6 +18,7 @@ pub fn check(model: &Model) -> Vec<Diagnostic> {
             diagnostics.extend(sentinels(model, deployment));
             diagnostics.extend(backup::check(deployment));
             diagnostics.extend(backup::check_secrets(model, deployment));
+            diagnostics.extend(proxy::check(model, deployment));
             if model.knowledge.known.has(Fact::Rendered) && !deployment.platform().has_plain_files() {
                 diagnostics.extend(files::check_other_platform(deployment));
             }

@@ -1,7 +1,8 @@
 //! How the scripts connect to a server with `redis-cli`: in the same way as its replicas would.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{Deployment, EffectiveConfig, ReadConfig};
+use cachewright_model::{EffectiveConfig, ReadConfig};
+pub(crate) use cachewright_render::uses_tls;
 use cachewright_servers::names::{
     TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE,
 };
@@ -13,11 +14,6 @@ const TLS_OPTIONS: [(&str, &[&str]); 4] = [
     ("--cert", &[TLS_CLIENT_CERT_FILE, TLS_CERT_FILE]),
     ("--key", &[TLS_CLIENT_KEY_FILE, TLS_KEY_FILE]),
 ];
-
-/// Whether the servers connect to each other with TLS.
-pub(crate) fn uses_tls(deployment: &Deployment) -> bool {
-    deployment.tls.is_some_and(|tls| tls.replication || !tls.has_plain_port)
-}
 
 /// The options of the client on the machine of this node. Empty without TLS.
 pub(crate) fn tls_options(config: &EffectiveConfig<'_>) -> Vec<String> {

@@ -53,6 +53,7 @@
 //! | [`compose`], [`kubernetes`] | their manifests; `containers` has what they share |
 //! | `elasticache`, `redis_cloud`, `redis_enterprise` | Terraform, request bodies or custom resources, and their readers; `managed` has what they share |
 //! | `backup`, `client` | the variables and the schedule of backup.sh; how scripts connect to a server |
+//! | `proxy` | what keeps a proxy from working |
 //! | `backend`, `reader` | the traits, and the list of platforms |
 //! | `terraform`, [`yaml`] | parsers for readers, whose values know where they were written |
 //! | `render`, `check`, `commands` | rendering, checking and applying, across all platforms of a model |
@@ -70,6 +71,7 @@ mod files;
 pub mod hosts;
 pub mod kubernetes;
 mod managed;
+mod proxy;
 mod reader;
 mod redis_cloud;
 mod redis_enterprise;

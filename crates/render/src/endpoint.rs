@@ -17,6 +17,11 @@ pub const fn client_binary(engine: Engine) -> &'static str {
     }
 }
 
+/// Whether the servers connect to each other with TLS.
+pub fn uses_tls(deployment: &Deployment) -> bool {
+    deployment.tls.is_some_and(|tls| tls.replication || !tls.has_plain_port)
+}
+
 /// The value of a port setting; `None` if it is unset, zero or out of range.
 pub fn port_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<u16> {
     deployment.setting(node, name)?.port()

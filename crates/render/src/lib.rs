@@ -28,6 +28,7 @@
 //! |---|---|
 //! | `renderer`, `artifact`, `conflicts`, `manifest` | collects the files and errors of one run, and lists the files |
 //! | `server_conf`, `sentinel_conf`, `users_acl`, `memcached` | the configuration of the servers |
+//! | [`proxy`] | haproxy.cfg |
 //! | [`scripts`], `start_script` | the plain scripts in `templates/scripts/`, which of them a node needs, and their variables |
 //! | `node_layout`, `node_dirs`, `unit_dirs`, `backup_units` | where the files of a node are, and which directories it needs |
 //! | `clients`, `integrations` | the Python client, whose modules are listed there; monitoring and `.mcp.json` |
@@ -52,6 +53,7 @@ pub mod memcached;
 mod node_dirs;
 mod node_layout;
 pub mod output_dir;
+pub mod proxy;
 mod renderer;
 pub mod scripts;
 mod secret;
@@ -73,7 +75,9 @@ pub use self::backup_units::BackupUnits;
 pub use self::bytes::{Bytes, sha256_hex};
 pub use self::clients::{PYTHON_DIR, URLS_FILE, local_clients};
 pub use self::data::{RECORDS, RecordDoc};
-pub use self::endpoint::{client_binary, meet_address, port_setting, replica_address, text_setting};
+pub use self::endpoint::{
+    client_binary, meet_address, port_setting, replica_address, text_setting, uses_tls,
+};
 pub use self::error::{RenderError, RenderErrorKind};
 pub use self::incomplete::START_GUARD;
 pub use self::manifest::render_manifest;

@@ -16,7 +16,7 @@ use super::scripts::Script;
 use super::secret::SecretResolver;
 use super::templates::{BuiltInTemplates, CustomRenderer, Template};
 use super::{
-    Layout, RenderOptions, artifacts, clients, conflicts, integrations, memcached, sentinel_conf,
+    Layout, RenderOptions, artifacts, clients, conflicts, integrations, memcached, proxy, sentinel_conf,
     server_conf, users_acl,
 };
 
@@ -92,6 +92,7 @@ impl<'a> Renderer<'a> {
             NodeKind::Server => {
                 server_conf::emit(self, deployment);
                 users_acl::emit(self, deployment);
+                proxy::emit(self, deployment);
             }
             NodeKind::Sentinel => {
                 sentinel_conf::emit(self, deployment);

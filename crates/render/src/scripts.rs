@@ -54,6 +54,7 @@ scripts! {
     HOST = "host";
     HOST_CLIENT = "host-client";
     PEERS = "peers";
+    pub PROXY = "proxy";
     ROLES = "roles";
     SECRET_FILES = "secret-files";
     SECRETS = "secrets";

@@ -25,16 +25,8 @@ pub struct VersionNote {
 impl Binaries {
     /// Searches the directories in `CACHEWRIGHT_SERVERS`, then those in `PATH`, and asks each binary for its version.
     pub fn find() -> Self {
-        let mut dirs = Vec::new();
-        for dir in dirs_in_variable(SERVERS_VARIABLE) {
-            let installations = installation_bin_dirs(&dir);
-            dirs.extend([dir.join("bin"), dir]);
-            dirs.extend(installations);
-        }
-        dirs.extend(dirs_in_variable("PATH"));
-
         let mut binaries = Vec::new();
-        for dir in dirs {
+        for dir in search_path() {
             for name in ["redis-server", "valkey-server", "memcached"] {
                 let path = dir.join(name);
                 if path.is_file()
@@ -74,6 +66,23 @@ impl Binaries {
         }
         notes
     }
+}
+
+fn search_path() -> Vec<PathBuf> {
+    let mut dirs = Vec::new();
+    for dir in dirs_in_variable(SERVERS_VARIABLE) {
+        let installations = installation_bin_dirs(&dir);
+        dirs.extend([dir.join("bin"), dir]);
+        dirs.extend(installations);
+    }
+    dirs.extend(dirs_in_variable("PATH"));
+    dirs
+}
+
+/// Finds a program that is no server. It may be in /usr/sbin, which only root has in `PATH`.
+pub(super) fn find_program(name: &str) -> Option<PathBuf> {
+    let dirs = search_path().into_iter().chain(["/usr/sbin".into()]);
+    dirs.map(|dir| dir.join(name)).find(|path| path.is_file())
 }
 
 /// The existing directories in an environment variable with the format of `PATH`.

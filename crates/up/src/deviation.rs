@@ -12,6 +12,7 @@ use cachewright_servers::names::{ENABLE_SASL, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_K
 
 use super::memcached::{FILE_OPTIONS, SASL_PASSWD};
 use super::modules::{self, MODULES_VARIABLE};
+use super::proxy::find_haproxy;
 
 /// The commands and subcommands that `drift` must be allowed to run.
 const DRIFT_COMMANDS: [(&str, Option<&str>); 3] =
@@ -37,6 +38,8 @@ pub enum Deviation {
         "{deployment} makes no backups here. To test a backup of the real servers on this machine, use `restore --local`"
     )]
     NoBackups { deployment: String },
+    #[error("{deployment} runs without its proxy. To try it, install `haproxy` (Linux only)")]
+    NoProxy { deployment: String },
     #[error("{deployment} has extra users here that are not in the spec: {}", .users.join(", "))]
     AddedUsers { deployment: String, users: Vec<String> },
     #[error(
@@ -87,6 +90,9 @@ fn add_deviations(declared: &Deployment, local: &Deployment, found: &mut Vec<Dev
         }
     } else if declared.platform() != local.platform() {
         found.push(Deviation::Platform { deployment: deployment(), platform: declared.platform() });
+    }
+    if declared.proxy().is_some() && find_haproxy().is_none() {
+        found.push(Deviation::NoProxy { deployment: deployment() });
     }
     if declared.backup.is_some() {
         found.push(Deviation::NoBackups { deployment: deployment() });

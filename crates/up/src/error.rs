@@ -3,6 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
+use cachewright_apply::host::HostError;
 use cachewright_files::WriteError;
 
 use super::modules::MODULES_VARIABLE;
@@ -38,6 +39,10 @@ pub enum LocalError {
     NoRandomBytes,
     #[error("cannot create certificates: {0}")]
     Certificates(rcgen::Error),
+    #[error("cannot run the proxy: {0}")]
+    Proxy(#[from] HostError),
+    #[error("HAProxy has exited:\n{0}")]
+    ProxyExited(String),
     #[error(transparent)]
     Write(#[from] WriteError),
 }

@@ -10,6 +10,7 @@ mod deviation;
 mod error;
 mod memcached;
 mod modules;
+mod proxy;
 pub mod report;
 mod rewrite;
 
@@ -162,7 +163,8 @@ impl LocalFleet {
                 self.process_host(&entry.file_name().to_string_lossy(), KnownSecrets::default())
             });
         let count = hosts.map(|host| host.kill_all()).sum::<Result<usize, _>>()?;
-        for name in ["clients", "units", "files", "data", "secrets", "tls"] {
+        self.proxy_host().kill_all()?;
+        for name in [proxy::DIR, "clients", "units", "files", "data", "secrets", "tls"] {
             // A directory that does not exist is no error.
             fs::remove_dir_all(self.path(name))
                 .or_else(|error| if self.path(name).exists() { Err(error) } else { Ok(()) })?;

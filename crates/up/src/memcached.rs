@@ -3,7 +3,6 @@
 //! memcached takes its logins from an auth file or from SASL. The *observer* is the login that a spec declares for
 //! cachewright's own connections.
 
-use std::env::{split_paths, var_os};
 use std::fs;
 use std::io::Write as _;
 use std::path::{Component, Path, PathBuf};
@@ -14,6 +13,7 @@ use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::{AnyNode, Model};
 use cachewright_servers::names::{AUTH_FILE, ENABLE_SASL, EXT_PATH, MEMORY_FILE, UNIX_SOCKET};
 
+use super::binaries::find_program;
 use super::credentials::{create_dir, write};
 use super::rewrite::{node_table, subtable, table, text};
 use super::{LocalError, LocalFleet};
@@ -22,15 +22,6 @@ use super::{LocalError, LocalFleet};
 pub(super) const FILE_OPTIONS: [&str; 4] = [AUTH_FILE, EXT_PATH, MEMORY_FILE, UNIX_SOCKET];
 /// The program of Cyrus SASL that writes its database of passwords.
 pub(super) const SASL_PASSWD: &str = "saslpasswd2";
-
-/// Finds `saslpasswd2`. It is often in /usr/sbin, which only root has in `PATH`.
-fn find_sasl_passwd() -> Option<PathBuf> {
-    let dirs = var_os("PATH").unwrap_or_default();
-    split_paths(&dirs)
-        .chain(["/usr/sbin".into()])
-        .map(|dir| dir.join(SASL_PASSWD))
-        .find(|path| path.is_file())
-}
 
 impl LocalFleet {
     /// Puts back the options of a memcached node that the rewrite has removed: those that name files, now with paths in
@@ -56,7 +47,9 @@ impl LocalFleet {
             let local = dir.join(file_name);
             match name {
                 AUTH_FILE => options.push((name, text(self.auth_file(node).display()))),
-                ENABLE_SASL if find_sasl_passwd().is_some() => options.push((name, RawValue::Bool(true))),
+                ENABLE_SASL if find_program(SASL_PASSWD).is_some() => {
+                    options.push((name, RawValue::Bool(true)))
+                }
                 MEMORY_FILE | UNIX_SOCKET => options.push((name, text(local.display()))),
                 EXT_PATH => {
                     // `ext_path` can be repeated. The index keeps files with the same name apart.
@@ -126,7 +119,7 @@ impl LocalFleet {
     }
 
     fn add_sasl_user(&self, user: &str, password: &str) -> std::io::Result<()> {
-        let mut command = Command::new(find_sasl_passwd().unwrap_or_default());
+        let mut command = Command::new(find_program(SASL_PASSWD).unwrap_or_default());
         // Read the password from standard input (`-p`), and create the user (`-c`) for memcached (`-a`) in our database
         // (`-f`).
         command.args(["-p", "-c", "-a", "memcached", "-f"]).arg(self.sasl_database()).args(["--", user]);

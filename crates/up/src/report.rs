@@ -13,6 +13,7 @@ use cachewright_render::{URLS_FILE, client_binary};
 use cachewright_servers::names::{ENABLE_SSL, REQUIREPASS, UNIX_SOCKET};
 
 use crate::credentials::{CA_FILE, SERVER_NAME};
+use crate::proxy::find_haproxy;
 use crate::{Deviation, LocalFleet};
 
 /// The list of ways in which the local fleet differs from production.
@@ -45,6 +46,9 @@ pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> String 
             .collect();
         let _ = write!(text, "\n{}: {}\n", group[0].group_dir(), addresses.join(" "));
         text.extend(client_command(model, &group[0], fleet).map(|command| format!("  {command}\n")));
+        if let Some(proxy) = group[0].deployment.proxy().filter(|_| find_haproxy().is_some()) {
+            let _ = write!(text, "\n{}: {}\n", proxy.name, proxy.listen);
+        }
     }
     text.extend(python_command(model, &nodes, fleet));
     let _ = write!(

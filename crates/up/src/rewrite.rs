@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::Span;
 use cachewright_model::spec::Platform;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
-use cachewright_model::{AnyNode, Model, Origin, Service, Topology, is_loopback};
+use cachewright_model::{AnyNode, Deployment, Model, Origin, Service, Topology, is_loopback};
 use cachewright_render::{NodeLayout, sha256_hex};
 use cachewright_servers::catalog::VersionRange;
 use cachewright_servers::names::{
@@ -280,6 +280,11 @@ impl LocalFleet {
                 rewriter.move_data_dir(group, &node, model)?;
             }
         }
+        let mut addresses: Vec<String> =
+            model.hosts.iter().map(|host| self.address(&host.address.value)).collect();
+        for deployment in model.servers() {
+            addresses.extend(self.move_proxy(root, deployment));
+        }
         let has_settings = false;
         rewriter.visit(root, has_settings);
 
@@ -292,8 +297,16 @@ impl LocalFleet {
         }
 
         rewriter.secrets.iter().try_for_each(|path| LocalFleet::create_secret(path))?;
-        let addresses = model.hosts.iter().map(|host| self.address(&host.address.value));
-        if rewriter.has_tls { self.create_certificates(addresses.collect()) } else { Ok(()) }
+        if rewriter.has_tls { self.create_certificates(addresses) } else { Ok(()) }
+    }
+
+    /// Gives the proxy of a deployment a loopback address of its own, and returns that address.
+    fn move_proxy(&self, root: &mut RawTable, deployment: &Deployment) -> Option<String> {
+        let proxy = deployment.proxy()?;
+        let address = self.address(&proxy.name);
+        let group = root.table_mut(deployment.section())?.table_mut(&deployment.name)?;
+        group.table_mut("sentinel")?.table_mut("proxy")?.set("bind", text(&address), proxy.span);
+        Some(address)
     }
 
     /// Fails if this machine lacks a loopback address that the fleet needs. macOS has only 127.0.0.1 by default.

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Usage: build-image.sh TAG REDIS_DIR [MEMCACHED_DIR]
+# Usage: build-image.sh TAG REDIS_DIR [MEMCACHED_DIR [HAPROXY_DIR]]
 #
 # Builds a stand-in for the official images without a registry, from test servers and this host's shell.
 set -eu
-tag=$1 redis=$2 memcached=${3-}
+tag=$1 redis=$2 memcached=${3-} haproxy=${4-}
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 chmod 755 "$root"
@@ -32,6 +32,9 @@ for tool in awk bash cat chmod chown cp cut date df find getent grep head id ln 
 done
 if [ -n "$memcached" ]; then
     add "$memcached/root/usr/bin/memcached" opt "$memcached/root/usr/lib/$(uname -m)-linux-gnu"
+fi
+if [ -n "$haproxy" ]; then
+    add "$haproxy/root/usr/sbin/haproxy" bin "$haproxy/root/usr/lib/$(uname -m)-linux-gnu"
 fi
 printf '%s\n' 'root:x:0:0::/:/bin/sh' 'redis:x:999:999::/data:/bin/sh' > "$root/etc/passwd"
 chown 999:999 "$root/data"

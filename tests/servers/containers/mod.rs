@@ -65,6 +65,11 @@ impl Image {
         Self::from_dirs(&[server.binary.ancestors().nth(2).unwrap(), &memcached])
     }
 
+    /// It also stands in for the image of HAProxy.
+    pub(crate) fn with_haproxy(server: &Server) -> Self {
+        Self::from_dirs(&[server.binary.ancestors().nth(2).unwrap(), Path::new(""), &tool_path("haproxy")])
+    }
+
     /// The same image with restic and an empty CA bundle, at the paths that the official restic image uses.
     pub(crate) fn with_restic(&self) -> Self {
         let docker = |args: &[&str]| run_successfully(Command::new("docker").args(args));

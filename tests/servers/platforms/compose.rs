@@ -15,7 +15,8 @@ use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::{Network, PASSWORD, Topology, VARIABLES, render, spec, use_restic_image};
+use super::stock_writer::StockWriter;
+use super::{Network, PASSWORD, Topology, VARIABLES, render, spec, use_image};
 use crate::apply::dead_primary::pause_writes;
 use crate::apply::switchovers;
 use crate::containers::Image;
@@ -458,7 +459,7 @@ fn a_backup_service_saves_a_cluster_that_is_then_destroyed_as_root() {
     let project = Project::new(image, |image| {
         spec("compose", Topology::Cluster, server, image).replace("users.app =", &keys)
     });
-    use_restic_image(&project.dir.path().join("out/compose.yaml"), &restic.tag);
+    use_image(&project.dir.path().join("out/compose.yaml"), "restic/restic", &restic.tag);
     let network = &project.network;
     let nodes = Topology::Cluster.nodes();
     network.assign_all(&nodes, 10);
@@ -480,4 +481,62 @@ fn a_backup_service_saves_a_cluster_that_is_then_destroyed_as_root() {
     let run = capture(command.current_dir(&project.dir));
     assert_eq!(run.code, Some(0), "{}", run.combined_output());
     written.assert_on(route(), network.access.clone());
+}
+
+/// The checks need a client certificate, and read their password from a file.
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults"]
+fn the_proxy_follows_a_new_container_and_a_renewed_certificate_as_root() {
+    let server = Servers::get(Engine::Redis, "7.4");
+    let certificates = Certificates::generate();
+    let dir = TempDir::new().unwrap();
+    set_mode(dir.path(), 0o755);
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    let install = || {
+        for (name, source) in
+            [("ca", certificates.ca_cert()), ("cert", certificates.cert()), ("key", certificates.key())]
+        {
+            write(path(name).as_ref(), &std::fs::read(source).unwrap(), 0o644);
+        }
+    };
+    install();
+    write(path("password").as_ref(), b"with a space\n", 0o640);
+    std::os::unix::fs::chown(path("password"), None, Some(999)).unwrap();
+    let tls = format!(
+        "tls = {{ ca-cert-file = '{}', cert-file = '{}', key-file = '{}' }}",
+        path("ca"),
+        path("cert"),
+        path("key")
+    );
+    let image = Image::with_haproxy(server);
+    let tag = image.tag.clone();
+    let project = Project::new(image, |image| {
+        spec("compose", Topology::Sentinel, server, image)
+            .replace("container.image", &format!("{tls}\ncontainer.image"))
+            .replace("= 10000 }", &format!("= 10000, proxy.password.file = '{}' }}", path("password")))
+    });
+    use_image(&project.dir.path().join("out/compose.yaml"), "haproxy", &tag);
+    let network = &project.network;
+    network.assign_all(&Topology::Sentinel.nodes(), 10);
+    network.assign("cache-primary", 30);
+    project.up(&[]);
+    let mut writer = StockWriter::start(&json!({ "server": {
+        "host": network.addresses()["cache-primary"], "username": "app", "password": PASSWORD, "ssl": true,
+        "ssl_ca_certs": path("ca"), "ssl_certfile": path("cert"), "ssl_keyfile": path("key"), "ssl_check_hostname": false,
+    }}));
+
+    // The role goes to `cache-1`, and then back to `cache-0` at its new address.
+    for (node, number) in [("cache-0", 20), ("cache-1", 21)] {
+        project.stop_without_failover(node);
+        writer.assert_nothing_lost();
+        network.assign(node, number);
+        project.up(&[node]);
+    }
+
+    certificates.renew();
+    install();
+    until("HAProxy has reloaded", || project.run(&["logs", "cache-primary"]).contains("Former worker"));
+    writer.assert_nothing_lost();
+    let identity = project.run(&["exec", "cache-primary", "cat", "/tmp/client.pem"]);
+    assert!(identity.starts_with(&std::fs::read_to_string(path("cert")).unwrap()));
 }

@@ -7,6 +7,7 @@ mod files;
 mod hidden_settings;
 mod kubernetes;
 mod object_store;
+mod proxy;
 mod redis_cloud;
 mod redis_enterprise;
 mod stock_writer;
@@ -48,10 +49,10 @@ fn render_example(dir: &Path, platform: &str) {
     render(dir, repo_path(&format!("examples/platforms/{platform}.toml")).to_str().unwrap());
 }
 
-/// Replaces the official image of restic in a rendered file.
-fn use_restic_image(file: &Path, image: &str) {
+/// Replaces the official image from this repository in a rendered file.
+fn use_image(file: &Path, repository: &str, image: &str) {
     let text = std::fs::read_to_string(file).unwrap();
-    let official = regex::Regex::new("restic/restic:[0-9.]+").unwrap();
+    let official = regex::Regex::new(&format!("{repository}:[0-9.]+")).unwrap();
     std::fs::write(file, official.replace_all(&text, image).as_bytes()).unwrap();
 }
 

@@ -3,7 +3,7 @@
 usage: stock_writer.py SETTINGS
 
 SETTINGS is JSON with the keyword arguments of the connections to each `server`. For a cluster, it has some `nodes`.
-Otherwise it has `sentinels`, `name`, and the keyword arguments for each `sentinel`.
+For Sentinel, it has `sentinels`, `name`, and the keyword arguments for each `sentinel`. Otherwise `server` has the host and the port.
 
 For each line of input, it waits for 20 more writes. Then it prints when each write that is newly found to be lost was
 acknowledged, as JSON, in seconds since 1970.
@@ -15,7 +15,7 @@ import sys
 import threading
 import time
 
-from redis import RedisError, Sentinel
+from redis import Redis, RedisError, Sentinel
 from redis.cluster import ClusterNode, RedisCluster
 from redis.exceptions import RedisClusterException
 
@@ -33,6 +33,8 @@ def client():
         nodes = [ClusterNode(*address) for address in settings["nodes"]]
         # By default, it forgets these names, and only remembers the nodes that the cluster has named last.
         return RedisCluster(startup_nodes=nodes, dynamic_startup_nodes=False, socket_timeout=5, **settings["server"])
+    if "sentinels" not in settings:
+        return Redis(**settings["server"])
     sentinel = Sentinel(
         [tuple(address) for address in settings["sentinels"]],
         sentinel_kwargs={"socket_timeout": 5, **settings["sentinel"]},
@@ -53,7 +55,8 @@ def retry(action):
 
 
 def write():
-    for number in itertools.count():
+    # Several writers share the keys, so each has numbers of its own.
+    for number in itertools.count(time.time_ns() // 1000):
         retry(lambda: client().sadd(KEYS[number % len(KEYS)], number))
         acknowledged[number] = time.time()
         time.sleep(0.02)

@@ -3,7 +3,7 @@
 use anstyle::Style;
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, TerminalText};
-use cachewright_live::declared_address;
+use cachewright_live::{Address, declared_address};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, Node, ReadConfig, Topology, User};
@@ -50,6 +50,14 @@ impl Fleet<'_> {
                 ("master name", monitor.master_name.clone()),
             ];
             rows.extend(requirepass(sentinels).map(|secret| ("sentinel password", describe(secret))));
+            if let Some(address) = self.model.proxy_address(deployment) {
+                let place = if deployment.platform().has_hosts() {
+                    ", where HAProxy runs its haproxy.cfg"
+                } else {
+                    ""
+                };
+                rows.push(("or only the proxy", format!("{}{place}", Address::from(address))));
+            }
             return rows;
         }
         if deployment.in_cluster() {

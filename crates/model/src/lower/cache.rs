@@ -64,6 +64,7 @@ pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut D
         sentinel_auth: None,
         observer: None,
         backup: None,
+        proxy: None,
         samples_keys: false,
         platform: cache.platform,
         in_cluster: deployment.in_cluster(),

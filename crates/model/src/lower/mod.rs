@@ -23,6 +23,7 @@ mod modules;
 mod nodes;
 mod platform;
 mod profiles;
+mod proxy;
 mod read_lines;
 mod redis;
 mod references;
@@ -126,6 +127,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     deployments.extend(sentinels);
     deployments.extend(memcached::deployments(&mut lowering));
     let templates = artifacts::custom_templates(&mut lowering, layers);
+    proxy::report_misplaced(&mut lowering);
     lowering.report_undefined_and_unused_names();
     spec_keys::advise(spec, layers, lowering.diagnostics);
     if lowering.facts.incomplete {

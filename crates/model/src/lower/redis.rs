@@ -126,6 +126,7 @@ fn deployment(
             sentinel_auth: sentinel_auth.as_ref(),
             observer: observer.as_ref(),
             backup: backup.as_ref(),
+            proxy: spec.proxy_login().as_ref(),
             samples_keys: spec.observer.as_ref().and_then(|table| table.analyze).is_some_and(|on| on.value),
             platform,
             in_cluster: topology.value == TopologyKind::Cluster,

@@ -1,4 +1,4 @@
-//! The ACL rules of derived users: replicas, sentinels and their clients, the observer and the backup job.
+//! The ACL rules of derived users: replicas, sentinels and their clients, the observer, the backup job and the proxy.
 //!
 //! A *derived* user is one whose rules cachewright generates from the commands that it needs. The *observer* is the
 //! user that `drift` and `analyze` log in as.
@@ -136,6 +136,21 @@ pub(super) fn backup_rules(inputs: &UserInputs<'_>) -> Vec<AclRule> {
         rules.push(allow_command("cluster", Some("nodes")));
     }
     rules
+}
+
+/// The rules for the check in haproxy.cfg of whether a server is the primary of all others.
+pub(super) fn proxy_rules(version: Version) -> Vec<AclRule> {
+    let mut rules = Vec::new();
+    if supports_channel_acls(version) {
+        rules.push(AclRule::ResetChannels);
+    }
+    rules.push(allow_command("info", Some("replication")));
+    rules
+}
+
+/// The rules for the check in haproxy.cfg of which server a sentinel names.
+pub(super) fn sentinel_proxy_rules() -> Vec<AclRule> {
+    vec![AclRule::ResetChannels, allow_command("sentinel", Some("get-master-addr-by-name"))]
 }
 
 /// The rules for the queries that `drift` sends to a sentinel, which has ACL users from 6.2 on.

@@ -62,6 +62,8 @@ pub struct UserInputs<'a> {
     pub observer: Option<&'a Login>,
     /// Its user is [`BACKUP_USER`].
     pub backup: Option<&'a Backup>,
+    /// The user that the checks of the proxy log in as.
+    pub proxy: Option<&'a Login>,
     /// Whether the observer may sample keys.
     pub samples_keys: bool,
     pub platform: Platform,
@@ -233,13 +235,14 @@ fn all_permissions(target: &Target) -> Vec<AclRule> {
     rules
 }
 
-/// The users of sentinels, by name. Empty if there is neither an `admin` nor an `observer`.
+/// The users of sentinels, by name. Empty without an `admin`, an `observer` and `proxies`.
 ///
 /// The clients of sentinels are the default user, because many libraries can only send them a password. With an `admin` for
 /// the sentinels themselves, that user can only look up and subscribe. Otherwise it keeps all permissions.
 pub(crate) fn sentinel_users(
     admin: Option<&Login>,
     observer: Option<&Login>,
+    proxies: &[Login],
     target: &Target,
     requirepass: Option<&Spanned<SecretRef>>,
     diagnostics: &mut Diagnostics,
@@ -248,7 +251,10 @@ pub(crate) fn sentinel_users(
         (admin, Derivation::SentinelAuth, all_permissions(target)),
         (observer, Derivation::Observer, derived::sentinel_observer_rules()),
     ];
-    let mut users = users_of_logins(logins, diagnostics);
+    // The proxies of all deployments share one user, which has the password of each.
+    let proxies =
+        proxies.iter().map(|login| (Some(login), Derivation::Proxy, derived::sentinel_proxy_rules()));
+    let mut users = users_of_logins(logins.into_iter().chain(proxies), diagnostics);
     let Some(span) = users.first().map(|user| user.name.span) else { return users };
     let mut default = builtin_default_user(target, requirepass, span);
     if admin.is_some() {
@@ -304,7 +310,7 @@ fn enabled_rule(spec: &UserSpec, name: Span) -> Spanned<AclRule> {
     Spanned::new(if on { AclRule::On } else { AclRule::Off }, span)
 }
 
-/// The users that replicas, sentinels, `drift` and the backup job log in as.
+/// The users that replicas, sentinels, `drift`, the backup job and the proxy log in as.
 fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User> {
     let target = inputs.target;
     let engine = target.engine;
@@ -322,6 +328,7 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
         (inputs.sentinel_auth, Derivation::SentinelAuth, sentinel_rules(engine, version)),
         (inputs.observer, Derivation::Observer, observer_rules(inputs)),
         (backup.as_ref(), Derivation::Backup, derived::backup_rules(inputs)),
+        (inputs.proxy, Derivation::Proxy, derived::proxy_rules(version)),
     ];
     users_of_logins(logins, diagnostics)
 }
@@ -391,6 +398,7 @@ fn explicit_rules_conflict(derived: &User, rules: Span) -> Diagnostic {
         Some(Derivation::SentinelAuth) => ("the sentinels log", "auth"),
         Some(Derivation::Observer) => ("`drift` logs", "observer"),
         Some(Derivation::Backup) => ("the backup job logs", "backup"),
+        Some(Derivation::Proxy) => ("the proxy logs", "proxy"),
         _ => ("replicas log", "replication"),
     };
     let name = &derived.name.value;

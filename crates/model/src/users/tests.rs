@@ -50,6 +50,7 @@ fn lower(
         target: &target,
         observer: observer.as_ref(),
         backup: None,
+        proxy: None,
         in_cluster: false,
         requirepass: None,
         has_aof: false,

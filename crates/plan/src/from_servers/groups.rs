@@ -14,8 +14,9 @@ use cachewright_live::{
     Role,
 };
 use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Model, ReadConfig, SLOT_COUNT, ServerConfig, Topology};
+use cachewright_model::{AnyNode, Model, Monitor, ReadConfig, SLOT_COUNT, ServerConfig, Topology};
 use cachewright_render::NodeLayout;
+use cachewright_servers::names::CLIENT_RECONFIG_SCRIPT;
 use cachewright_servers::names::{
     CLUSTER_DATABASES, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
     REPLICA_READ_ONLY,
@@ -122,10 +123,10 @@ fn build_group(model: &Model, all: &[ObservedNode<'_>], name: &str) -> Group {
         if !declared.iter().all(|sentinel| sentinel.is_absent) {
             declared.retain(|sentinel| !sentinel.is_absent);
         }
-        let quorum = declared_quorum(model, name).unwrap_or(0);
+        let monitor = declared_monitor(model, name);
         group.watchers = declared
             .iter()
-            .map(|sentinel| servers.watcher(sentinel, master_name, quorum, &sentinels))
+            .map(|sentinel| servers.watcher(sentinel, master_name, monitor, &sentinels))
             .collect();
         unknown.extend(servers.unknown_to_sentinels(&sentinels, master_name));
     }
@@ -134,9 +135,9 @@ fn build_group(model: &Model, all: &[ObservedNode<'_>], name: &str) -> Group {
     group
 }
 
-fn declared_quorum(model: &Model, deployment: &str) -> Option<usize> {
+fn declared_monitor<'m>(model: &'m Model, deployment: &str) -> Option<&'m Monitor> {
     match &model.servers().find(|other| other.name.value == deployment)?.topology {
-        Topology::Sentinel { monitor, .. } => usize::try_from(monitor.quorum.value).ok(),
+        Topology::Sentinel { monitor, .. } => Some(monitor),
         _ => None,
     }
 }
@@ -370,9 +371,11 @@ impl<'a, 'm> Servers<'a, 'm> {
         &self,
         sentinel: &ObservedNode<'_>,
         master_name: &str,
-        wanted_quorum: usize,
+        declared: Option<&Monitor>,
         sentinels: &Servers<'_, '_>,
     ) -> Watcher {
+        let wanted_quorum =
+            declared.and_then(|monitor| usize::try_from(monitor.quorum.value).ok()).unwrap_or(0);
         // An idle sentinel, such as the one that Debian's package starts, only watches its own host. Its view is
         // ignored.
         let observed = if sentinel.is_idle_sentinel() { None } else { sentinel.state.observed() };
@@ -384,6 +387,8 @@ impl<'a, 'm> Servers<'a, 'm> {
             is_new: sentinel.on_host.as_ref().is_some_and(|host| host.is_new),
             quorum: monitored.and_then(|monitored| monitored.quorum).unwrap_or(wanted_quorum),
             wanted_quorum,
+            has_reconfig_script: declared
+                .is_some_and(|monitor| monitor.settings.get(CLIENT_RECONFIG_SCRIPT).is_some()),
             view: monitored.map(|monitored| self.sentinel_view(sentinel, monitored, sentinels)),
         }
     }

@@ -48,6 +48,10 @@ impl Backend for Compose {
         let with_backups: BTreeSet<String> =
             selected.iter().filter(|node| node.deployment.backup.is_some()).map(AnyNode::group_dir).collect();
         names.extend(with_backups.iter().map(|name| format!("{name}-backup")));
+        let proxies: BTreeSet<String> =
+            selected.iter().filter_map(|node| Some(node.deployment.proxy()?.name)).collect();
+        // A proxy comes first, because it must know a new server before that can become the primary.
+        names.splice(..0, proxies);
         let up = format!("docker compose -f out/{FILE} up --wait");
         vec![
             "# This starts what is missing.".to_owned(),

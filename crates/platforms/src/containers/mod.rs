@@ -4,6 +4,7 @@
 mod backup_job;
 mod exporter;
 mod limits;
+mod proxy;
 mod variables;
 mod workloads;
 
@@ -17,7 +18,7 @@ use serde::Serialize;
 pub(crate) use self::exporter::{exporter_login, exporter_port};
 pub(crate) use self::limits::check;
 use self::workloads::ScriptFile;
-pub(crate) use self::workloads::{Workload, file_key, tls_files, workloads};
+pub(crate) use self::workloads::{Workload, file_key, has_own_service, tls_files, workloads};
 use crate::backend::nodes;
 use crate::backup;
 

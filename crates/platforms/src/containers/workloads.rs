@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::sizing::footprint::{ContainerMemory, container_memory};
 use cachewright_model::spec::{SecretRef, Survives};
-use cachewright_model::{AnyNode, Deployment, HostId, Model, NodeId, NodeKind, ReadConfig};
+use cachewright_model::{AnyNode, Deployment, HostId, Model, NodeId, NodeKind, ReadConfig, Topology};
 use cachewright_render::{
     Artifact, certificate_dirs, meet_address, memcached, required_files, scripts, sha256_hex,
 };
@@ -18,6 +18,7 @@ use serde::Serialize;
 
 use super::backup_job::BackupJob;
 use super::exporter::Exporter;
+use super::proxy::ProxyContainer;
 use super::{EXTSTORE_DIR, image, variables, volume_size};
 
 /// The user IDs in the official images.
@@ -61,6 +62,8 @@ pub(crate) struct Workload {
     survives: Option<&'static str>,
     /// Whether it is a standalone server or a memcached, which clients address one by one.
     is_standalone: bool,
+    /// The pods that get a Service of their own on Kubernetes.
+    addressed_pods: Vec<String>,
     /// Whether its servers connect to their peers by name. Those of a cluster use addresses.
     dials_names: bool,
     /// The containers that start before it, and stop after it.
@@ -68,6 +71,7 @@ pub(crate) struct Workload {
     pods: Vec<Pod>,
     /// In a cluster, only the first shard has the job.
     pub backup: Option<BackupJob>,
+    proxy: Option<ProxyContainer>,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -146,7 +150,8 @@ pub(crate) fn workloads(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact]
             workload_files.extend(node_files);
         }
         let backup = BackupJob::new(&members[0], files);
-        workloads.push(Workload::new(model, members, &workload_files, pods, backup));
+        let proxy = ProxyContainer::new(model, &members[0], files);
+        workloads.push(Workload::new(model, members, &workload_files, pods, backup, proxy));
     }
     workloads
 }
@@ -168,7 +173,29 @@ impl Secrets {
         nodes: &[AnyNode<'_>],
         secrets: impl IntoIterator<Item = &'s SecretRef>,
     ) -> Self {
-        let mut paths: BTreeSet<String> = nodes.iter().flat_map(required_files).collect();
+        let paths = nodes.iter().flat_map(required_files).collect();
+        Secrets::from_parts(&nodes[0], paths, nodes.iter().flat_map(certificate_dirs).collect(), secrets)
+    }
+
+    /// These secrets, and only these of the node's certificates and keys.
+    pub(super) fn with_certificates<'s>(
+        node: &AnyNode<'_>,
+        paths: &[&String],
+        secrets: impl IntoIterator<Item = &'s SecretRef>,
+    ) -> Self {
+        let mut dirs = certificate_dirs(node);
+        dirs.retain(|dir| {
+            paths.iter().any(|path| path.rsplit_once('/').is_some_and(|(parent, _)| parent == dir))
+        });
+        Secrets::from_parts(node, paths.iter().copied().cloned().collect(), dirs, secrets)
+    }
+
+    fn from_parts<'s>(
+        node: &AnyNode<'_>,
+        mut paths: BTreeSet<String>,
+        certificate_dirs: BTreeSet<String>,
+        secrets: impl IntoIterator<Item = &'s SecretRef>,
+    ) -> Self {
         let mut variables = BTreeSet::new();
         for secret in secrets {
             match secret {
@@ -176,8 +203,8 @@ impl Secrets {
                 SecretRef::File(path) => paths.insert(path.clone()),
             };
         }
-        let host_files = paths.into_iter().map(|path| HostFile::new(&nodes[0], path)).collect();
-        Secrets { variables, host_files, certificate_dirs: nodes.iter().flat_map(certificate_dirs).collect() }
+        let host_files = paths.into_iter().map(|path| HostFile::new(node, path)).collect();
+        Secrets { variables, host_files, certificate_dirs }
     }
 }
 
@@ -224,9 +251,11 @@ pub(super) fn checksum<'f>(files: impl IntoIterator<Item = &'f [u8]>) -> String 
 }
 
 impl Workload {
-    /// The secrets of its servers, and those of its backup job.
+    /// The secrets of its servers, its backup job and its proxy.
     pub(crate) fn all_secrets(&self) -> impl Iterator<Item = &Secrets> {
-        std::iter::once(&self.secrets).chain(self.backup.iter().map(|job| &job.secrets))
+        let of_backup = self.backup.iter().map(|job| &job.secrets);
+        let of_proxy = self.proxy.iter().map(|proxy| &proxy.secrets);
+        std::iter::once(&self.secrets).chain(of_backup).chain(of_proxy)
     }
 
     pub(super) fn pods_with_volumes(&self) -> impl Iterator<Item = &str> {
@@ -242,6 +271,7 @@ impl Workload {
         files: &[&Artifact],
         pods: Vec<Pod>,
         backup: Option<BackupJob>,
+        proxy: Option<ProxyContainer>,
     ) -> Self {
         let first = &nodes[0];
         let served = served_deployments(model, first);
@@ -274,11 +304,26 @@ impl Workload {
             storage_class: container.and_then(|container| Some(container.storage_class.clone()?.value)),
             survives: largest_survived_failure(&served).map(Survives::name),
             is_standalone: !is_sentinel && first.deployment.is_standalone(),
+            addressed_pods: nodes
+                .iter()
+                .filter(|node| has_own_service(node))
+                .map(|node| node.id().0.clone())
+                .collect(),
             dials_names: first.deployment.has_peers() && !first.deployment.in_cluster(),
             waits_for,
             pods,
             backup,
+            proxy,
         }
+    }
+}
+
+/// Whether clients address this pod, and no other in its place: a standalone server, or a primary that nothing replaces.
+pub(crate) fn has_own_service(node: &AnyNode<'_>) -> bool {
+    match node.deployment.topology {
+        Topology::Standalone => !node.deployment.is_sentinel(),
+        Topology::Replicated { .. } => node.deployment.is_initial_primary(node.node),
+        Topology::Sentinel { .. } | Topology::Cluster { .. } => false,
     }
 }
 

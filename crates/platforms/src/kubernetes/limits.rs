@@ -45,17 +45,25 @@ pub(super) fn check_spec(model: &Model) -> Vec<Diagnostic> {
     found
 }
 
-/// Reports Services with the same name. Each deployment has a Service, and so has each standalone pod.
+/// Reports Services with the same name. Each deployment has a Service, and so have some pods and each proxy.
 fn service_names(pods: &[AnyNode<'_>]) -> Vec<Diagnostic> {
     let groups: BTreeMap<_, _> = pods.iter().map(|pod| (pod.group_dir(), pod.group_name())).collect();
     let mut found = Vec::new();
-    for pod in pods.iter().filter(|pod| !pod.deployment.is_sentinel() && pod.deployment.is_standalone()) {
+    for pod in pods.iter().filter(|pod| containers::has_own_service(pod)) {
         // The Service of the pod has the name of the pod, so look for a deployment with that name.
         let Some(other) = groups.get(&pod.id().0) else { continue };
         let title = format!(
             "`{}` and a pod of `{}` would have Services with the same name",
             other.value,
             pod.group_name().value
+        );
+        found.push(unsupported(other.span, title, "rename one of the two deployments"));
+    }
+    for pod in pods.iter().filter(|pod| pod.deployment.is_initial_primary(pod.node)) {
+        let Some(other) = pod.deployment.proxy().and_then(|proxy| groups.get(&proxy.name)) else { continue };
+        let title = format!(
+            "`{}` and the proxy of {} would have Services with the same name",
+            other.value, pod.deployment
         );
         found.push(unsupported(other.span, title, "rename one of the two deployments"));
     }

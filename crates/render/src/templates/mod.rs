@@ -23,6 +23,7 @@ pub type Template = (&'static str, &'static str);
 const BUILT_IN: &[Template] = &[
     ("redis.conf.j2", include_str!("../../../../templates/redis.conf.j2")),
     ("sentinel.conf.j2", include_str!("../../../../templates/sentinel.conf.j2")),
+    ("haproxy.cfg.j2", include_str!("../../../../templates/haproxy.cfg.j2")),
     ("integrations/rules.yml.j2", include_str!("../../../../templates/integrations/rules.yml.j2")),
     ("integrations/dashboard.json.j2", include_str!("../../../../templates/integrations/dashboard.json.j2")),
     ("clients/python/__init__.py.j2", include_str!("../../../../templates/clients/python/__init__.py.j2")),

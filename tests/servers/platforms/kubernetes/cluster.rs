@@ -15,6 +15,7 @@ use crate::platforms::docker;
 const STATE_VARIABLE: &str = "KUBE_STATE";
 const PAUSE_IMAGE: &str = "pause:test";
 pub(super) const EXPORTER_IMAGE: &str = "exporter:test";
+pub(super) const HAPROXY_IMAGE: &str = "haproxy:test";
 pub(super) const RESTIC_IMAGE: &str = "restic:test";
 /// The address at which pods reach the process that [`in_cluster`] runs.
 pub(super) const OWN_ADDRESS: &str = "198.18.0.1";
@@ -49,7 +50,15 @@ impl Cluster {
     fn save_images(&self) {
         let redis = Image::with_memcached(server(Engine::Redis));
         let valkey = Image::build(server(Engine::Valkey));
-        let tags = [&image(Engine::Redis), &image(Engine::Valkey), PAUSE_IMAGE, EXPORTER_IMAGE, RESTIC_IMAGE];
+        let tags = [
+            &image(Engine::Redis),
+            &image(Engine::Valkey),
+            PAUSE_IMAGE,
+            EXPORTER_IMAGE,
+            RESTIC_IMAGE,
+            HAPROXY_IMAGE,
+        ];
+        docker(&["tag", &Image::with_haproxy(server(Engine::Redis)).tag, HAPROXY_IMAGE]);
         docker(&["tag", &redis.with_restic().tag, RESTIC_IMAGE]);
         docker(&["tag", &redis.tag, &image(Engine::Redis)]);
         docker(&["tag", &valkey.tag, &image(Engine::Valkey)]);

@@ -6,6 +6,7 @@
 
 mod cluster;
 mod moving_data;
+mod proxy;
 mod release;
 mod year;
 

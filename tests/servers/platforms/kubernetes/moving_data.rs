@@ -9,7 +9,7 @@ use super::cluster::{OWN_ADDRESS, RESTIC_IMAGE, image, in_cluster, server};
 use super::release::{Release, access, spread_spec};
 use crate::platforms::object_store::ObjectStore;
 use crate::platforms::switch::{import, paste};
-use crate::platforms::{PASSWORD, Topology, VARIABLES, use_restic_image};
+use crate::platforms::{PASSWORD, Topology, VARIABLES, use_image};
 use crate::support::cli::{cachewright, capture};
 use crate::support::site::path_with_restic;
 use crate::support::writer::{Access, Route, Writer};
@@ -68,7 +68,7 @@ fn back_up_destroy_and_restore() {
             store.repository
         ),
     ));
-    use_restic_image(&release.dir.path().join("out/cache/kubernetes.yaml"), RESTIC_IMAGE);
+    use_image(&release.dir.path().join("out/cache/kubernetes.yaml"), "restic/restic", RESTIC_IMAGE);
     release.kubectl("apply --kustomize=out");
     release.settle();
     release.wait_for_output("logs --selector=app.kubernetes.io/component=backup", "cache: stored");

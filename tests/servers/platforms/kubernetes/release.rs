@@ -178,6 +178,6 @@ impl Drop for Release {
                 keep(pod, &format!("logs --prefix --timestamps --all-containers {pod}"));
             }
         }
-        self.try_kubectl("delete statefulset,pod --all --force --grace-period=0 --wait=false");
+        self.try_kubectl("delete deployment,statefulset,pod --all --force --grace-period=0 --wait=false");
     }
 }

@@ -120,8 +120,10 @@ fn lower_sentinel_set(
     }
     let valid_observer =
         observer.as_ref().filter(|observer| check_observer(lowering, observer, spec, &explicit, context));
+    let proxies = proxy_logins(spec, name, &target, deployments);
+    let requirepass = explicit.requirepass();
     let users =
-        sentinel_users(admin, valid_observer, &target, explicit.requirepass().as_ref(), lowering.diagnostics);
+        sentinel_users(admin, valid_observer, &proxies, &target, requirepass.as_ref(), lowering.diagnostics);
     let mut shared = explicit.clone();
     derived::add(lowering, &mut shared, &[&explicit], derived_tls_settings(spec, tls.as_ref()), context);
 
@@ -281,17 +283,30 @@ struct SentinelSetContext<'a> {
 /// Whether the sentinels also log in to each other with `auth`, which leaves `requirepass` to their clients. That login
 /// can give the servers other roles anyway. A set whose logins are written by hand keeps those.
 fn is_own_login(auth: &Login, spec: &SentinelsSpec, explicit: &MergedConfig, target: &Target) -> bool {
-    let has_any = |config: &Spanned<ConfigTable>, names: &[&str]| {
-        config.entries.iter().any(|entry| names.contains(&entry.name.as_str()))
-    };
-    let logins = [USER, ACLFILE, SENTINEL_USER, SENTINEL_PASS];
-    let mut of_nodes = spec.nodes.iter().filter_map(|(_, node)| node.config.as_ref());
-    let is_written_by_hand = spec.config.iter().any(|config| has_any(config, &logins))
-        || of_nodes.any(|config| has_any(config, &logins) || has_any(config, &[REQUIREPASS]));
     has_users(target)
         && auth.user.as_ref().is_some_and(|user| user.value != DEFAULT_USER)
         && explicit.requirepass().is_some()
-        && !is_written_by_hand
+        && !writes_logins(spec, &[USER, ACLFILE, SENTINEL_USER, SENTINEL_PASS])
+}
+
+/// Whether the set or one of its nodes has one of these `settings`, or a node has its own `requirepass`.
+fn writes_logins(spec: &SentinelsSpec, settings: &[&str]) -> bool {
+    let has_any = |config: &Spanned<ConfigTable>, names: &[&str]| {
+        config.entries.iter().any(|entry| names.contains(&entry.name.as_str()))
+    };
+    let mut of_nodes = spec.nodes.iter().filter_map(|(_, node)| node.config.as_ref());
+    spec.config.iter().any(|config| has_any(config, settings))
+        || of_nodes.any(|config| has_any(config, settings) || has_any(config, &[REQUIREPASS]))
+}
+
+/// The logins of the proxies of the deployments that the set `name` monitors. Empty if the sentinels cannot have a derived
+/// user: the proxies then log in like other clients.
+fn proxy_logins(spec: &SentinelsSpec, name: &str, target: &Target, deployments: &[Deployment]) -> Vec<Login> {
+    if !has_users(target) || writes_logins(spec, &[USER, ACLFILE]) {
+        return Vec::new();
+    }
+    let monitored = deployments.iter().filter(|deployment| is_monitored_by(deployment, name));
+    monitored.filter_map(|deployment| deployment.spec.proxy_login()).collect()
 }
 
 fn has_users(target: &Target) -> bool {

@@ -10,6 +10,7 @@ use super::common::{
 };
 use super::module::{DeclaredModule, LoadedModules};
 use super::platform::{ContainerSpec, ManagedSpec, Platform};
+use super::proxy::ProxySpec;
 use super::service::ServiceSpec;
 use crate::Backup;
 use crate::spec::Seconds;
@@ -249,6 +250,8 @@ record! {
         quorum: required i64,
         /// The name of the deployment in Sentinel and its clients (its own name if absent).
         master_name: optional String,
+        /// Asks for one address that leads to the current primary, for clients that only take a host and a port.
+        proxy: optional ProxySpec,
     }
 }
 
@@ -261,6 +264,7 @@ pub struct SentinelTable {
     pub quorum: Option<Spanned<i64>>,
     /// The name of the deployment in Sentinel and its clients.
     pub master_name: Option<Spanned<String>>,
+    pub proxy: Option<Spanned<ProxySpec>>,
     /// Sentinel's settings for it (`down-after-milliseconds` and so on).
     pub settings: ConfigTable,
 }
@@ -282,9 +286,9 @@ impl Decode for SentinelTable {
         let monitor_keys = RawNode { value: RawValue::Table(monitor_keys), span: node.span };
         let settings = RawNode { value: RawValue::Table(settings), span: node.span };
 
-        let MonitorSpec { set, quorum, master_name } = MonitorSpec::decode(&monitor_keys, decoder)?;
+        let MonitorSpec { set, quorum, master_name, proxy } = MonitorSpec::decode(&monitor_keys, decoder)?;
         let settings = ConfigTable::decode(&settings, decoder)?;
-        Some(SentinelTable { sentinel_set: set, quorum, master_name, settings })
+        Some(SentinelTable { sentinel_set: set, quorum, master_name, proxy, settings })
     }
 }
 

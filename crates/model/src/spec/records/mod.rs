@@ -12,6 +12,7 @@ mod keyspace;
 mod memcached;
 mod module;
 mod platform;
+mod proxy;
 mod root;
 mod sentinels;
 mod service;
