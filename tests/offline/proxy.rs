@@ -10,6 +10,9 @@ const SPEC: &str = "name = 'shop'\nplatform = 'kubernetes'\n\
     [redis.sessions]\nversion = '8.6'\ntopology = 'sentinel'\nreplicas = 2\nreplication.password.env = 'PASSWORD'\n\
     config = { maxmemory = '128mb', appendonly = true }\n\
     sentinel = { set = 'main', quorum = 2, proxy.password.env = 'PROXY' }\n";
+const ON_HOSTS: &str = "name = 'shop'\nplatform = 'hosts'\n[sentinels.main]\nversion = '8.0'\nhosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3']\n\
+        [redis.shop]\nversion = '8.0'\ntopology = 'sentinel'\ninitial-primary = '127.0.0.1'\nreplicas = ['127.0.0.2']\n\
+        sentinel = { set = 'main', quorum = 2 }\n";
 
 fn run(spec: &str, args: &[&str]) -> Run {
     let dir = temp_dir_with(&[("old.toml", SPEC), ("cachewright.toml", spec)]);
@@ -90,14 +93,22 @@ fn diff_names_a_proxy_that_moves_or_needs_other_nodes() {
 /// Teams with a virtual address use this script in place of a proxy.
 #[test]
 fn a_switchover_says_that_no_sentinel_calls_the_script_as_leader() {
-    let spec = "name = 'shop'\nplatform = 'hosts'\n[sentinels.main]\nversion = '8.0'\nhosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3']\n\
-        [redis.shop]\nversion = '8.0'\ntopology = 'sentinel'\ninitial-primary = '127.0.0.1'\nreplicas = ['127.0.0.2']\n\
-        sentinel = { set = 'main', quorum = 2 }\n";
     for (script, has_note) in [("", false), (", client-reconfig-script = '/usr/local/bin/move'", true)] {
-        let old = spec.replace("quorum = 2", &format!("quorum = 2{script}"));
+        let old = ON_HOSTS.replace("quorum = 2", &format!("quorum = 2{script}"));
         let dir = temp_dir_with(&[("old.toml", &old), ("new.toml", &format!("{old}config.io-threads = 2"))]);
         let steps = run_in(dir.path(), &["diff", "old.toml", "new.toml", "--format=json"]).combined_output();
         assert!(steps.contains("switch-over"), "{steps}");
         assert_eq!(steps.contains("none as `leader`"), has_note, "{steps}");
     }
+}
+
+#[test]
+fn a_switchover_to_a_server_that_the_proxies_do_not_know_is_downtime() {
+    let old = ON_HOSTS.replace("quorum = 2", "quorum = 2, proxy = { password.env = 'PROXY', port = 7000 }");
+    let new = old
+        .replace("primary = '127.0.0.1'", "primary = '127.0.0.4'")
+        .replace("replicas = ['127.0.0.2']", "replicas = ['127.0.0.5']");
+    let dir = temp_dir_with(&[("old.toml", &old), ("new.toml", &new)]);
+    let steps = run_in(dir.path(), &["diff", "old.toml", "new.toml", "--format=json"]).combined_output();
+    assert!(steps.contains("a proxy finds no primary until"), "{steps}");
 }

@@ -34,6 +34,8 @@ pub struct Group {
     pub sentinel_group: Option<String>,
     /// The sentinels that should monitor it.
     pub watchers: Vec<Watcher>,
+    /// Whether it has a proxy that its users install themselves.
+    pub has_manual_proxy: bool,
     /// The servers that its members or watchers report, and that we have not contacted.
     pub unknown: Vec<cachewright_live::Address>,
     /// The size of the keys in each slot that has been measured.
@@ -411,6 +413,8 @@ impl Group {
             members: Vec::new(),
             sentinel_group: Group::monitor(model, name).map(|(group, _)| group),
             watchers: Vec::new(),
+            has_manual_proxy: deployment
+                .is_some_and(|deployment| deployment.proxy().is_some() && deployment.platform().has_hosts()),
             unknown: Vec::new(),
             slot_sizes: BTreeMap::new(),
         }

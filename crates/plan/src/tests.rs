@@ -64,6 +64,7 @@ fn replicated() -> Group {
         sentinel_group: None,
         watchers: Vec::new(),
         unknown: Vec::new(),
+        has_manual_proxy: false,
         slot_sizes: [].into(),
     }
 }

@@ -9,9 +9,10 @@ resources:
   - network-policy.yaml
   # Only if the cluster has the Prometheus Operator:
   # - service-monitor.yaml
-# The backup job gets restic from this image.
+# The backup job gets restic from the first image, and a proxy runs the second.
 images:
   - { name: restic/restic, newName: registry.example.com/restic }
+  - { name: haproxy, newName: registry.example.com/haproxy }
 patches:
   - target: { kind: StatefulSet }
     patch: |
@@ -22,6 +23,18 @@ patches:
         template:
           metadata:
             annotations: { example.com/team: checkout }
+          spec:
+            tolerations: [{ key: dedicated, value: caches, effect: NoSchedule }]
+            imagePullSecrets: [{ name: registry }]
+            securityContext: { runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001 }
+  # The same for the proxies.
+  - target: { kind: Deployment }
+    patch: |
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: { name: any }
+      spec:
+        template:
           spec:
             tolerations: [{ key: dedicated, value: caches, effect: NoSchedule }]
             imagePullSecrets: [{ name: registry }]

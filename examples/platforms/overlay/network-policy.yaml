@@ -1,5 +1,5 @@
-# Only pods with the label `cache-client: "true"`, the servers and their backup jobs reach the servers. Label your
-# applications, and whatever scrapes an exporter, before you apply this.
+# Only pods with the label `cache-client: "true"`, the servers and their backup jobs reach the servers and proxies. Label
+# your applications, and whatever scrapes an exporter, before you apply this.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

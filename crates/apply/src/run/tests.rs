@@ -144,6 +144,7 @@ fn healthy(name: &str) -> Member {
 impl<'s> Script<'s> {
     fn new(stage: &'s Stage, steps: impl Into<VecDeque<Step>>) -> Self {
         let group = Group {
+            has_manual_proxy: false,
             slot_sizes: std::collections::BTreeMap::new(),
             name: GROUP.to_owned(),
             kind: GroupKind::Cluster(Vec::new()),

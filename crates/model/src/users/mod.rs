@@ -5,8 +5,8 @@
 //! computes the resulting [`Permissions`]. [`Users`] holds the users of one server from any source, and
 //! [`compare_users`] compares two of them. ACL files are written elsewhere.
 //!
-//! A user is *declared* if the spec lists it under `users`. It is *derived* if replicas, sentinels, `drift` or the
-//! backup job log in as it, so that its rules are generated. A user can be both, to give a derived user more
+//! A user is *declared* if the spec lists it under `users`. It is *derived* if replicas, sentinels, `drift`, the
+//! backup job or the proxy log in as it, so that its rules are generated. A user can be both, to give a derived user more
 //! passwords.
 
 mod accounts;

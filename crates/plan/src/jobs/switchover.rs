@@ -210,6 +210,10 @@ impl Planner<'_> {
                 format!("without Sentinel, clients that write to {from} get errors while it is a replica");
             risks.push(Warning::new(Risk::Downtime, reason));
         }
+        if self.group().has_manual_proxy && self.group().member(to).is_some_and(|to| to.is_new) {
+            let reason = format!("a proxy finds no primary until you install a haproxy.cfg that lists {to}");
+            risks.push(Warning::new(Risk::Downtime, reason));
+        }
         // `CLUSTER FAILOVER` pauses writes in every version, but `FAILOVER` only exists since 6.2.
         if !is_cluster && !primary.has_failover_command {
             let reason =

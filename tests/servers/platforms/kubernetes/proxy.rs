@@ -32,14 +32,14 @@ fn settled_primary(release: &Release, access: &Access) -> (&'static str, Connect
     try_until(TIMEOUT, || PODS.into_iter().find_map(with_replicas)).expect("a primary with both replicas")
 }
 
-/// Returns the primary's pod and process ID. Its replicas have all its writes, so any client would keep them.
-fn stop_primary(release: &Release, access: &Access, signal: &str) -> (&'static str, u32) {
+/// Returns the primary's pod, its process ID, and a connection to it. Its replicas have all its writes, so any client would keep them.
+fn stop_primary(release: &Release, access: &Access, signal: &str) -> (&'static str, u32, Connection) {
     let (pod, mut connection) = settled_primary(release, access);
     let pid = redis::cmd("INFO").query::<InfoDict>(&mut connection).unwrap().get("process_id").unwrap();
     pause_writes(&mut connection);
-    // It may end together with its container.
-    release.try_kubectl(&format!("exec {pod} -- bash -c kill${{IFS}}-{signal}${{IFS}}{pid}"));
-    (pod, pid)
+    // After `KILL`, this shell may end together with its container, and then `kubectl` fails.
+    release.try_exec(pod, &format!("kill -{signal} {pid}"));
+    (pod, pid, connection)
 }
 
 fn survives_each_fault(uses_tls: bool) {
@@ -78,7 +78,7 @@ fn survives_each_fault(uses_tls: bool) {
     release.settle();
     let mut writer = StockWriter::start(&json!({ "server": server }));
 
-    // The primary switches over before it stops. Every pod gets a new address.
+    // The primary switches over before it stops. Every server and proxy gets a new address.
     release.kubectl("rollout restart statefulset/cache deployment/cache-primary");
     release.kubectl("rollout status deployment --timeout=300s");
     release.settle();
@@ -90,9 +90,11 @@ fn survives_each_fault(uses_tls: bool) {
     stop_primary(&release, &access, "KILL");
     writer.assert_nothing_lost();
 
-    let (pod, pid) = stop_primary(&release, &access, "STOP");
+    let (pod, pid, mut frozen) = stop_primary(&release, &access, "STOP");
     writer.assert_nothing_lost();
     release.exec(pod, &format!("kill -CONT {pid}"));
+    // Until the sentinels correct it, it is a second primary that takes writes.
+    redis::cmd("CLIENT").arg("UNPAUSE").exec(&mut frozen).unwrap();
     writer.assert_nothing_lost();
 
     let (_, mut primary) = settled_primary(&release, &access);

@@ -94,6 +94,10 @@ impl Release {
         run_successfully(self.command(&format!("exec {pod} -- sh -c")).arg(script))
     }
 
+    pub(super) fn try_exec(&self, pod: &str, script: &str) {
+        self.command(&format!("exec {pod} -- sh -c")).arg(script).output().unwrap();
+    }
+
     /// Runs `kubectl` and returns its output, even if it fails.
     pub(super) fn try_kubectl(&self, line: &str) -> String {
         stdout_and_stderr(&self.command(line).output().unwrap())
