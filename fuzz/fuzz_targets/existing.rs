@@ -6,7 +6,6 @@
 #![no_main]
 
 use cachewright_diagnostic::output::{HumanOptions, human};
-use cachewright_import::Paths;
 use cachewright_import::import;
 use cachewright_model::spec::Date;
 use cachewright_scan::Stack;
@@ -31,6 +30,6 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     }
     human::render(&checked.diagnostics, &checked.sources, &HumanOptions::default());
     if !stack.servers.is_empty() {
-        let _ = import(Paths::of_spec("fuzz.toml"), &stack, release, today);
+        let _ = import("fuzz", &stack, release, today);
     }
 });

@@ -1,5 +1,6 @@
 //! `cachewright import`: writes a spec from configuration files, running servers or a managed service.
 
+use std::ffi::OsStr;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
@@ -7,7 +8,7 @@ use cachewright_analyze::keyspaces;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::pluralize;
 use cachewright_files::{check_can_create, write_atomic, write_secrets};
-use cachewright_import::{ImportedSpec, Note, Paths, Severity, import, import_caches};
+use cachewright_import::{ImportedSpec, Note, Severity, import, import_caches};
 use cachewright_live::api::ApiClient;
 use cachewright_live::{DiscoverOptions, Discovery, FoundServer, PeerSearch, Protocol, Timeouts, discover};
 use cachewright_scan::input::read_stack;
@@ -25,8 +26,8 @@ use crate::cli::clock::today;
 
 /// How many servers are read at the same time.
 const CONCURRENCY: usize = 64;
-/// The file name assumed for a spec on standard output. It gives the spec its `name`, and appears in suggested commands.
-const DEFAULT_SPEC: &str = "imported.toml";
+/// The `name` of a spec on standard output.
+const DEFAULT_NAME: &str = "imported";
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ImportArgs {
@@ -133,18 +134,19 @@ fn try_run(args: &ImportArgs, output: &mut Output) -> anyhow::Result<Exit> {
         }
     }
 
-    let spec = args.out.as_deref().unwrap_or(Path::new(DEFAULT_SPEC));
-    let paths = Paths { secrets: args.secrets.as_deref(), ..Paths::of_spec(spec) };
+    // A spec is named after its file.
+    let name =
+        args.out.as_deref().and_then(Path::file_stem).map_or(DEFAULT_NAME.into(), OsStr::to_string_lossy);
     if stack.servers.is_empty() {
         // Only caches of a managed service are left to import. One that is declared but not created does not count.
         if !stack.caches.iter().any(|cache| cache.is_server) {
             anyhow::bail!("no server could be read");
         }
-        let imported = import_caches(&paths.spec_name(), &stack, today());
+        let imported = import_caches(&name, &stack, today());
         let exit = exit.most_severe(print_notes(&imported.notes, args, output));
         return write_spec(args, &imported.text, imported.variables.iter().map(String::as_str), exit, output);
     }
-    let imported = import(paths, &stack, args.release, today())?;
+    let imported = import(&name, &stack, args.release, today())?;
     write_imported_servers(args, &imported, &discovery, exit, output)
 }
 
@@ -190,10 +192,8 @@ fn write_imported_servers(
     }
     exit = write_spec(args, &text, missing_variables.into_iter(), exit, output)?;
 
-    if !imported.switch_steps.is_empty() {
-        let save =
-            if args.out.is_none() { format!("Save the spec as {DEFAULT_SPEC}.\n") } else { String::new() };
-        output.eprint(format!("\n{save}{}", imported.switch_steps));
+    if let Some(step) = imported.next_step {
+        output.eprint(format!("\n{step}"));
     }
     Ok(exit)
 }

@@ -96,33 +96,12 @@ resource "aws_elasticache_replication_group" "job_queue" {
 }
 "#;
 
-/// `import` prints the steps that replace the old containers. `tests/servers/platforms/switch.rs` runs such steps.
 #[test]
-fn containers_get_steps_and_what_is_left_out_is_named() {
+fn what_the_new_containers_lack_is_named() {
     let inputs = [("chart.yaml", CHART), ("compose.yaml", PUBLISHED_SERVICE), ("main.tf", UNKNOWN_NAME)];
     let imports = inputs
         .map(|input| transcript(temp_dir_with(&[input]).path(), &["import", input.0, "-o", "shop.toml"]));
     insta::assert_snapshot!(imports.concat());
-}
-
-/// The new container can reuse the old volume only if the data files are in the volume's top directory. Otherwise the
-/// steps copy the keys.
-#[test]
-fn a_volume_is_only_kept_if_the_keys_are_at_its_top() {
-    for (keys, is_kept) in [
-        ("volumes: ['data:/data']", true),
-        ("volumes: ['data:/data'], command: --dir ./", true),
-        ("volumes: ['data:/data'], command: --dir /data/db", false),
-        ("volumes: ['data:/data'], command: [--save, '']", false),
-        ("volumes: ['data:/data'], user: '1000'", false),
-        ("volumes: ['${VOLUME:-data}:/data']", false),
-        ("volumes: ['.:/data']", false),
-    ] {
-        let file = format!("services:\n  jobs: {{ image: 'redis:7.4', {keys} }}\nvolumes:\n  data:\n");
-        let steps = run_in(temp_dir_with(&[("compose.yaml", &file)]).path(), &["import", "compose.yaml"]).err;
-        assert_eq!(steps.contains("--entrypoint chown"), is_kept, "{keys}: {steps}");
-        assert_eq!(steps.contains("cachewright restore"), !is_kept, "{keys}: {steps}");
-    }
 }
 
 #[test]

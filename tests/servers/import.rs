@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use cachewright_compile::example::compile_example;
-use cachewright_import::Paths;
 use cachewright_import::import;
 use cachewright_model::spec::{Date, SecretRef};
 use cachewright_model::{Secret, SecretSource};
@@ -145,8 +144,8 @@ fn import_and_render(path: &Path, version: &str, name: &str) -> Result<(Vec<u8>,
     let text = std::fs::read_to_string(path).unwrap();
     ConfigKind::detect(path, &text).ok_or("not the configuration of a server")?;
     let files = Stack::from_memory(&[(&path.to_string_lossy(), &text)]);
-    let imported = import(Paths::of_spec("corpus.toml"), &files, Some(version.parse().unwrap()), TODAY)
-        .map_err(|error| error.to_string())?;
+    let imported =
+        import("corpus", &files, Some(version.parse().unwrap()), TODAY).map_err(|error| error.to_string())?;
     let mut compiled = compile_example(&imported.text, &[]);
     let Some(checked) = compiled.take_checked_model() else {
         let titles: Vec<_> = compiled.diagnostics.iter().map(|finding| &finding.title).collect();

@@ -17,7 +17,6 @@
 //! | the platform; the settings and users | `platform.rs`; `settings.rs` |
 //! | the spec for a managed service | `managed.rs` |
 //! | what the user has to review | `notes.rs` |
-//! | the steps that replace containers | `switch/` |
 //! | the comparison with the finished spec | `verify.rs` |
 
 mod addresses;
@@ -31,7 +30,6 @@ mod rendered;
 mod repair;
 mod scale;
 mod settings;
-mod switch;
 mod to_spec;
 mod verify;
 
@@ -53,11 +51,12 @@ pub use self::managed::import_caches;
 pub use self::notes::{Note, Severity};
 use self::platform::Obstacles;
 use self::rendered::rendered_nodes;
-pub use self::switch::Paths;
 use crate::to_spec::{ImportedInstance, build_skeleton};
 
 const PLAIN_FILES_STEP: &str = "The spec renders plain files, for your own tool to install.\n\
     To let `apply` install and restart the servers, change its `platform` line to `platform = \"hosts\"`.\n";
+
+const MOVE_IN_STEP: &str = "The new servers start empty. To move your data and your clients to them, see `cachewright explain moving-in`.\n";
 
 /// Why no spec can be generated for the server in a file.
 #[derive(Debug, thiserror::Error)]
@@ -78,9 +77,8 @@ pub struct ImportedSpec {
     pub lines: Vec<LineReport>,
     /// What was guessed, changed, lost or unreadable, the most severe last. The spec begins with the same notes.
     pub notes: Vec<Note>,
-    /// How to replace the imported containers with those of the spec, as text to print. For imported files, how to
-    /// get to `apply`. Empty for other servers.
-    pub switch_steps: String,
+    /// What to do with the spec, as text to print. `None` if `apply` can take the servers over.
+    pub next_step: Option<&'static str>,
     /// The result of compiling and checking the spec.
     pub compiled: Compiled,
     /// The index of each server in the stack, by the name of its node.
@@ -103,13 +101,13 @@ impl ImportedSpec {
     }
 }
 
-/// Generates the spec, even if it cannot match the input: see [`ImportedSpec::notes`]. Containers keep their platform,
+/// Generates the spec called `name`, even if it cannot match the input: see [`ImportedSpec::notes`]. Containers keep their platform,
 /// unless a spec cannot describe them there.
 ///
 /// # Errors
 /// Fails if a server's version is not supported, or if no server is Redis, Valkey or memcached.
 pub fn import(
-    paths: Paths<'_>,
+    name: &str,
     stack: &Stack,
     release: Option<Release>,
     today: Date,
@@ -119,7 +117,7 @@ pub fn import(
     let mut obstacles = Obstacles::new();
     let input = check_stack(stack, release, today);
     loop {
-        let mut imported = generate(paths, stack, &input.diagnostics, &obstacles, release, today)?;
+        let mut imported = generate(name, stack, &input.diagnostics, &obstacles, release, today)?;
         if !platform::add_unsupported(&imported, &mut obstacles) {
             let lost_findings = notes::only_in_input(&input, &imported);
             imported.notes.extend(lost_findings);
@@ -132,7 +130,7 @@ pub fn import(
 ///
 /// `findings` are those of `check` for the input. The keys of `obstacles` are indexes in `stack.servers`.
 fn generate(
-    paths: Paths<'_>,
+    name: &str,
     stack: &Stack,
     findings: &Diagnostics,
     obstacles: &Obstacles,
@@ -191,7 +189,7 @@ fn generate(
     notes.extend(notes::left_out_services(stack));
 
     // The compiled skeleton shows what a spec derives by itself. Only the differences have to be written.
-    let mut draft = build_skeleton(&paths.spec_name(), &instances, &stack.unreachable, &resolver);
+    let mut draft = build_skeleton(name, &instances, &stack.unreachable, &resolver);
     if let Some(model) = compile_table(&draft.root, sources, today).model {
         let skeleton = rendered_nodes(&model, &draft, &secrets);
         settings::add_settings(&mut draft, &instances, &skeleton);
@@ -220,18 +218,20 @@ fn generate(
     notes.extend(notes::shared_variables(&instances, &nodes, &secrets));
     notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
 
-    let (switch_steps, switch_notes) = match &compiled.model {
-        _ if instances.iter().all(|instance| instance.platform.has_plain_files()) => {
-            (PLAIN_FILES_STEP.to_owned(), Vec::new())
-        }
-        Some(model) => switch::steps(model, &instances, &nodes, &secrets, paths),
-        None => Default::default(),
-    };
-    notes.extend(switch_notes);
-
+    let next_step = next_step(&instances);
     let nodes =
         nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
-    Ok(ImportedSpec { text: body, secrets, lines, notes, switch_steps, compiled, nodes })
+    Ok(ImportedSpec { text: body, secrets, lines, notes, next_step, compiled, nodes })
+}
+
+fn next_step(instances: &[ImportedInstance<'_>]) -> Option<&'static str> {
+    if instances.iter().all(|instance| instance.platform.has_plain_files()) {
+        Some(PLAIN_FILES_STEP)
+    } else if instances.iter().any(|instance| instance.server.is_named_container()) {
+        Some(MOVE_IN_STEP)
+    } else {
+        None
+    }
 }
 
 /// Resolves the links between servers, and gives each primary the address that it is assumed to have.

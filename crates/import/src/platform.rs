@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 use cachewright_diagnostic::{Sources, Span, Tag, quoted_list};
 use cachewright_model::peers::{Endpoint, Resolver};
-use cachewright_model::runtime::{NetworkMode, PortScope, Runtime, Values};
+use cachewright_model::runtime::{NetworkMode, Runtime, Storage, Values};
 use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, LineKey, is_loopback};
 use cachewright_scan::{ConfigKind, ExistingServer};
@@ -63,17 +63,15 @@ const POD_KEYS: [(&str, &str); 8] = [
     ("topologySpreadConstraints", "set `survives = \"zone\"`, or add it in a Kustomize overlay"),
 ];
 
-/// The keys of a service, a pod or a container that need no note, because the spec or the switch steps replace them.
-const REPLACED_KEYS: [&str; 18] = [
+/// The keys of a service, a pod or a container that need no note, because the spec replaces them.
+const REPLACED_KEYS: [&str; 16] = [
     "build",
     "containers",
     "env_file",
     "expose",
-    "hostname",
     "imagePullPolicy",
     "livenessProbe",
     "name",
-    "networks",
     "ports",
     "readinessProbe",
     "resources",
@@ -239,13 +237,27 @@ pub(super) fn notes(instances: &[ImportedInstance<'_>], draft: &SpecDraft, sourc
         notes.extend(other_image(instance, runtime, sources));
         if instance.platform.has_pods() {
             notes.extend(pod_notes(instance, runtime, sources));
-        } else if let Some(port) = runtime.ports.iter().find(|port| port.scope != PortScope::Cluster)
-            && !draft.published.contains(&index)
-            && instance.loopback_port().is_none()
-        {
-            let message = "the spec does not publish this port, so clients outside the Compose network lose access: \
-                           before you publish it again, make sure that the server requires a password";
-            notes.push(Note::at(Severity::Warning, sources, port.span, message));
+        } else {
+            notes.extend(service_notes(runtime, draft.published.contains(&index), sources));
+        }
+    }
+    notes
+}
+
+/// Notes on the ports and mounts of an old Compose service. `is_published` says whether the spec publishes its port.
+fn service_notes(runtime: &Runtime, is_published: bool, sources: &Sources) -> Vec<Note> {
+    let mut notes = Vec::new();
+    if !is_published && let Some(port) = runtime.ports.first() {
+        let message = "the spec does not publish this port, so clients outside the Compose network lose access: \
+                       before you publish it again, make sure that the server requires a password";
+        notes.push(Note::at(Severity::Warning, sources, port.span, message));
+    }
+    for mount in runtime.mounts.iter().filter(|mount| mount.storage == Storage::Persistent) {
+        // The settings of a configuration file are in the spec.
+        let has_config = runtime.config_file.iter().any(|file| file.starts_with(&mount.path));
+        if !has_config {
+            let message = "the new container does not get this mount: it keeps its keys in a new volume";
+            notes.push(Note::at(Severity::Warning, sources, mount.span, message));
         }
     }
     notes

@@ -54,8 +54,7 @@ fn specs_match_their_input_or_say_how_they_differ() {
     let cases: BTreeMap<String, Case> = toml::from_str(include_str!("cases.toml")).unwrap();
     let mut failures = Vec::new();
     for (name, case) in &cases {
-        let imported =
-            import(Paths::of_spec("x.toml"), &stack(&case.files), "7.0".parse().ok(), TODAY).unwrap();
+        let imported = import("x", &stack(&case.files), "7.0".parse().ok(), TODAY).unwrap();
         if !case.is_met_by(&imported) {
             failures.push(format!("{name}:\n{}\n", imported.text));
         }
@@ -65,8 +64,7 @@ fn specs_match_their_input_or_say_how_they_differ() {
 
 #[test]
 fn an_unsupported_version_is_an_error() {
-    let error = import(Paths::of_spec("x.toml"), &stack("# a.conf\nport 1\n"), "5.0".parse().ok(), TODAY)
-        .unwrap_err();
+    let error = import("x", &stack("# a.conf\nport 1\n"), "5.0".parse().ok(), TODAY).unwrap_err();
     assert_eq!(error.to_string(), "cannot import a.conf: Redis 5.0 is not supported");
 }
 
@@ -74,13 +72,8 @@ fn an_unsupported_version_is_an_error() {
 fn placeholders_are_not_treated_as_passwords() {
     // Only `${NAME}` is a placeholder. Any other text with a `$` is the password itself.
     for (password, is_known) in [("$ecret!9", true), ("$ecret", true), ("$2a$10", true), ("${PW}", false)] {
-        let imported = import(
-            Paths::of_spec("x.toml"),
-            &stack(&format!("# a.conf\nrequirepass {password}\n")),
-            None,
-            TODAY,
-        )
-        .unwrap();
+        let imported =
+            import("x", &stack(&format!("# a.conf\nrequirepass {password}\n")), None, TODAY).unwrap();
         let found = imported.secrets.variables().next();
         assert_eq!(found, is_known.then_some(("REDIS_PASSWORD", password.as_bytes())), "{password}");
     }
@@ -94,13 +87,13 @@ proptest! {
          sentinel monitor|sentinel known-replica|sentinel auth-pass|-m|-o|-l|PORT=|x) ?[a-z0-9\"'#~*>@+. -]{0,12}",
         0..6,
     )) {
-        let _ = import(Paths::of_spec("x.toml"), &stack(&format!("# a.conf\n{}", lines.join("\n"))), None, TODAY);
+        let _ = import("x", &stack(&format!("# a.conf\n{}", lines.join("\n"))), None, TODAY);
     }
 }
 
 /// What `check` finds in the files, and what it finds in the spec imported from them. Each finding is `LEVEL RULE`.
 fn verdicts(files: &[(&str, &str)]) -> [String; 2] {
-    let imported = import(Paths::of_spec("x.toml"), &read_example(files), None, TODAY).unwrap();
+    let imported = import("x", &read_example(files), None, TODAY).unwrap();
     [check_example(files), compile_example(&imported.text, &[])].map(|checked| {
         let describe = |found: &Diagnostic| format!("{} {}", found.level.name(), found.rule.name);
         // Files do not say which machine each server runs on.

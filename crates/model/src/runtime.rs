@@ -64,6 +64,8 @@ pub struct Runtime {
     pub has_only_shared_addresses: bool,
     /// The Kubernetes namespace.
     pub namespace: Option<String>,
+    /// Whether the input names no namespace, so that it is chosen at installation.
+    pub is_namespace_assumed: bool,
     /// In bytes.
     pub memory_limit: Option<Spanned<u64>>,
     /// In thousandths of a core.
@@ -117,8 +119,6 @@ pub struct Runtime {
     pub declares_default_user: bool,
     /// The files that a mount, the image or an earlier step puts in or below the server's data directory.
     pub placed_files: Vec<Spanned<PathBuf>>,
-    /// How to name its container in a `docker compose` or `kubectl` command. `None` if that is not possible.
-    pub handle: Option<Handle>,
     /// Set if one of its volumes is named after its Compose project.
     pub project: Option<ProjectName>,
     /// The keys that no other field covers, such as `user`.
@@ -161,44 +161,6 @@ pub enum ClientLogin {
         user: Secret<String>,
         password: Secret<Vec<u8>>,
     },
-}
-
-/// How the commands of its platform name a container. The names may be confidential or unknown.
-#[derive(Debug, Clone)]
-pub enum Handle {
-    Service(Box<ComposeService>),
-    Pod(Box<PodHandle>),
-}
-
-#[derive(Debug, Clone)]
-pub struct ComposeService {
-    /// The Compose files of its project, as for `docker compose -f`. Never empty.
-    pub files: Arc<[PathBuf]>,
-    pub name: String,
-    /// The keys of its `networks`.
-    pub networks: Vec<String>,
-    /// (Path in the container, key of the volume), for the named volumes that an override file can repeat.
-    pub volumes: Vec<(PathBuf, String)>,
-}
-
-#[derive(Debug, Clone, Default)]
-pub struct PodHandle {
-    /// For `kubectl exec`, such as `pod/cache-0` or `deployment/cache`.
-    pub exec_target: String,
-    /// The name of the container. `None` for the first container of the pod.
-    pub container: Option<String>,
-    /// The Services that select the pod.
-    pub services: Vec<PodService>,
-    /// False if its namespace is chosen at installation.
-    pub has_stated_namespace: bool,
-}
-
-#[derive(Debug, Clone)]
-pub struct PodService {
-    pub name: String,
-    pub is_headless: bool,
-    /// For each entry of its `ports`, the number of the `targetPort`. `None` for a name that this container does not have.
-    pub target_ports: Vec<Option<u16>>,
 }
 
 /// The values of a Helm chart or of an operator's resource. All servers that it creates share them.

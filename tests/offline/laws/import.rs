@@ -15,7 +15,6 @@ use cachewright_compile::Compiled;
 use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
 use cachewright_diagnostic::{Fact, Facts, Level, Rule, Tag};
 use cachewright_files::AccessPolicy;
-use cachewright_import::Paths;
 use cachewright_import::{ImportedSpec, Severity, import};
 use cachewright_model::AnyNode;
 use cachewright_model::runtime::Runtime;
@@ -61,7 +60,7 @@ fn read(path: &Path) -> Option<Stack> {
 ///
 /// `None` if `import` fails, or reports that the spec is incomplete.
 fn violations(stack: &Stack) -> Option<Vec<String>> {
-    let imported = import(Paths::of_spec("imported.toml"), stack, None, EXAMPLE_DAY).ok()?;
+    let imported = import("imported", stack, None, EXAMPLE_DAY).ok()?;
     let files = check_stack(stack, None, EXAMPLE_DAY);
     // `import` silences the warnings that the servers already have. Turn them back on to compare them.
     let spec = compile_example(&imported.text.replace("level = \"allow\"", "level = \"warn\""), &[]);
@@ -351,7 +350,7 @@ fn the_laws_hold_for_generated_containers() {
         let stack = Stack::from_memory(&[(name, &text)]);
         assert_eq!(violations(&stack), Some(Vec::new()), "{text}");
         // None of these may pass because something is unknown, or because it has moved to hosts.
-        let imported = import(Paths::of_spec("imported.toml"), &stack, None, EXAMPLE_DAY).unwrap();
+        let imported = import("imported", &stack, None, EXAMPLE_DAY).unwrap();
         let Containers { platform, topology, .. } = containers;
         for expected in [format!("platform = \"{platform}\""), format!("topology = \"{topology}\"")] {
             assert!(imported.text.lines().any(|line| line == expected), "{text}\n{}", imported.text);

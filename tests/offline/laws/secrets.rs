@@ -11,7 +11,6 @@ use std::path::Path;
 use cachewright_compile::Compiled;
 use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
 use cachewright_diagnostic::output::{HumanOptions, human, json};
-use cachewright_import::Paths;
 use cachewright_import::import;
 use cachewright_scan::existing::check_stack;
 use cachewright_scan::{ConfigKind, Stack};
@@ -38,7 +37,7 @@ fn findings(compiled: &Compiled) -> String {
 
 /// Everything that `check` and `import` print about these files.
 fn check_and_import_output(stack: &Stack) -> String {
-    let spec = import(Paths::of_spec("shop.toml"), stack, None, EXAMPLE_DAY).unwrap().text;
+    let spec = import("shop", stack, None, EXAMPLE_DAY).unwrap().text;
     findings(&check(stack)) + &spec
 }
 

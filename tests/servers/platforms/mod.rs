@@ -5,13 +5,13 @@ mod ansible;
 mod compose;
 mod files;
 mod hidden_settings;
+mod imported;
 mod kubernetes;
 mod object_store;
 mod proxy;
 mod redis_cloud;
 mod redis_enterprise;
 mod stock_writer;
-mod switch;
 mod terraform;
 mod year;
 

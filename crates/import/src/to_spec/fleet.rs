@@ -13,7 +13,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::Span;
 use cachewright_live::{Instance, Monitored};
 use cachewright_model::peers::{Address, Resolver, same_host};
-use cachewright_model::runtime::Handle;
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_model::spec::{Platform, TopologyKind, is_name, sanitize_name};
 use cachewright_model::{ReadConfig, sentinels_dir};
@@ -187,11 +186,10 @@ impl<'i> SkeletonBuilder<'i, '_> {
             .collect();
         let Some(first) = namespaces.first() else { return };
         self.draft.root.set("namespace", text(first), Span::default());
-        let mut handles =
-            self.instances.iter().filter_map(|pod| pod.server.runtime.as_ref()?.handle.as_ref());
-        if handles.any(|handle| matches!(handle, Handle::Pod(pod) if !pod.has_stated_namespace)) {
+        let mut runtimes = self.instances.iter().filter_map(|pod| pod.server.runtime.as_ref());
+        if runtimes.any(|runtime| runtime.is_namespace_assumed) {
             self.draft.assumptions.push(format!(
-                "the input names no Kubernetes namespace, so the spec and the printed commands use `{first}`: replace it if the pods run in another namespace"
+                "the input names no Kubernetes namespace, so the spec uses `{first}`: replace it if the pods run in another namespace"
             ));
         }
         if namespaces.len() > 1 {

@@ -261,19 +261,6 @@ impl<'s> ImportedInstance<'s> {
         Some(port.published.unwrap_or(port.target))
     }
 
-    /// The host port at which the container is published on loopback, if the new container can keep that port.
-    pub(crate) fn loopback_port(&self) -> Option<u16> {
-        let runtime = self.server.runtime.as_ref()?;
-        // Sentinels and cluster nodes would redirect clients to names that only containers can resolve.
-        let redirects_clients = self.server.kind == ConfigKind::Sentinel || self.endpoint.cluster.is_some();
-        let is_scaled = runtime.replicas.is_some_and(|count| count.value > 1);
-        if !self.platform.is_one_machine() || redirects_clients || is_scaled {
-            return None;
-        }
-        let mut ports = runtime.ports.iter().filter(|port| !port.is_udp && port.scope == PortScope::Loopback);
-        ports.find(|port| port.target == self.port)?.published
-    }
-
     /// The `auth-pass` of this running sentinel, which sentinels do not report. If the sentinel reaches a primary whose
     /// only login is `requirepass`, it must be sending that password.
     pub(super) fn proven_password(&self, name: &str, primary: &ImportedInstance<'_>) -> Option<RawNode> {

@@ -1,6 +1,6 @@
 //! The `kubectl` commands that create the Secret and apply the manifests.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use cachewright_model::{AnyNode, Model};
 use cachewright_render::Artifact;
@@ -8,31 +8,7 @@ use cachewright_servers::text::shell::printable_word;
 
 use crate::containers::{Workload, project_name, workloads};
 
-/// The labels that the pods of a deployment have in `templates/kubernetes.yaml.j2`, and no others.
-pub fn group_selector(node: &AnyNode<'_>) -> BTreeMap<&'static str, String> {
-    [
-        ("app.kubernetes.io/instance", node.group_dir()),
-        ("app.kubernetes.io/managed-by", "cachewright".to_owned()),
-    ]
-    .into()
-}
-
-/// The label that only this pod has.
-pub fn pod_selector(node: &AnyNode<'_>) -> BTreeMap<&'static str, String> {
-    [("statefulset.kubernetes.io/pod-name", node.id().to_string())].into()
-}
-
-/// The name of the Secret with all passwords and files of a spec.
-pub fn secret_name(model: &Model) -> String {
-    project_name(model)
-}
-
-/// The command that creates that Secret from these variables, and from the files that the spec names. `None` if it
-/// would be empty.
-pub fn create_secret(model: &Model, variables: BTreeSet<&str>) -> Option<String> {
-    secret_command(model, &workloads(model, &pods(model), &[]), variables)
-}
-
+/// The command that creates the Secret with all passwords and files of a spec. `None` if it would be empty.
 fn secret_command(model: &Model, workloads: &[Workload], variables: BTreeSet<&str>) -> Option<String> {
     let files = workloads.iter().flat_map(Workload::all_secrets).flat_map(|secrets| &secrets.host_files);
     let paths: BTreeSet<String> = files
@@ -49,7 +25,7 @@ fn secret_command(model: &Model, workloads: &[Workload], variables: BTreeSet<&st
     Some(format!(
         "kubectl -n {} create secret generic {} \\\n      {sources}",
         namespace(model),
-        secret_name(model)
+        project_name(model)
     ))
 }
 

@@ -9,7 +9,6 @@ use cachewright_model::{AnyNode, Deployment, Model};
 use cachewright_render::{Artifact, FileLocation, InstallPolicy, Renderer, Template, WORLD_READABLE_MODE};
 use cachewright_servers::value::format_size_rounded;
 
-pub use self::commands::{create_secret, group_selector, pod_selector, secret_name};
 use crate::backend::{Backend, ManualChange, row};
 use crate::containers::{add_variables, render_manifest, volume_size};
 

@@ -138,8 +138,6 @@ impl StandIns {
             unused_config_files,
             missing_dirs,
             placed_files,
-            // No rule reads this, and `import` asks which of its names are public.
-            handle: _,
             // These keep their marks.
             image_name: _,
             secret_references: _,
@@ -160,6 +158,7 @@ impl StandIns {
             primary_password_variable: _,
             operator_users_note: _,
             is_managed: _,
+            is_namespace_assumed: _,
             has_only_shared_addresses: _,
             workload: _,
             replicas: _,

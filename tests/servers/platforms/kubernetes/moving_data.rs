@@ -1,15 +1,14 @@
-//! Backups by a `CronJob`, and the switch from imported manifests.
+//! Backups by a `CronJob`, and the move from imported manifests.
 
 use std::process::Command;
 
 use cachewright_test_servers::servers::Engine;
-use cachewright_test_servers::wait::until;
 
 use super::cluster::{OWN_ADDRESS, RESTIC_IMAGE, image, in_cluster, server};
 use super::release::{Release, access, spread_spec};
+use crate::platforms::imported::import;
 use crate::platforms::object_store::ObjectStore;
-use crate::platforms::switch::{import, paste};
-use crate::platforms::{PASSWORD, Topology, VARIABLES, use_image};
+use crate::platforms::{PASSWORD, Topology, VARIABLES, render, use_image};
 use crate::support::cli::{cachewright, capture};
 use crate::support::site::path_with_restic;
 use crate::support::writer::{Access, Route, Writer};
@@ -43,6 +42,7 @@ spec:
 fn run_inside(release: &Release, args: &[&str]) -> String {
     let mut command: Command = cachewright();
     command.args([args[0], "spec.toml"]).args(&args[1..]).envs(VARIABLES.map(|name| (name, PASSWORD)));
+    command.envs([("STORE_PASSWORD", PASSWORD), ("REDISCLI_AUTH", PASSWORD)]);
     command
         .env("PATH", path_with_restic())
         .env("CACHEWRIGHT_SERVERS", server(Engine::Redis).binary.parent().unwrap());
@@ -82,9 +82,8 @@ fn back_up_destroy_and_restore() {
     written.assert_on(route(), access());
 }
 
-/// Imports [`MANIFESTS`] while they run, and follows the steps that `import` prints. The old Service must then lead
-/// to a new server that has all keys.
-fn switch_from_a_deployment() {
+/// Imports [`MANIFESTS`] while they run, starts the spec beside them, and copies the keys. The new server must have all.
+fn move_from_a_deployment() {
     let release = Release::new("moving");
     let dir = release.dir.path();
     // The trailing `-` removes the label. The hand-written manifests do not meet the strictest level of Pod Security.
@@ -97,21 +96,22 @@ fn switch_from_a_deployment() {
     let login = || Access { user: "default".to_owned(), ..access() };
     let mut written = Writer::start(route(), login()).stop();
 
-    let steps = import(dir, "store.yaml", &image(Engine::Redis));
-    paste(dir, &steps);
-    // Once the Service has switched, another paste restores nothing.
-    assert!(!paste(dir, &steps).contains("restored"));
+    import(dir, "store.yaml", &image(Engine::Redis));
+    render(dir, "spec.toml");
+    release.kubectl(&format!("create secret generic spec --from-literal=STORE_PASSWORD={PASSWORD}"));
+    release.kubectl("apply --kustomize=out");
+    release.settle();
+    run_inside(&release, &["restore", "store-server", "--yes", "--from", "redis://store.moving.svc:7000"]);
     release.kubectl("delete deployment store --cascade=foreground");
-    until("the Service leads to the new pod", || login().connect("store.moving.svc:7000", true).is_ok());
-    written.assert_on(route(), login());
+    written.assert_on(Route::Servers(vec!["store-server-0.moving.svc:6379".to_owned()]), login());
 }
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
-fn a_cron_job_saves_to_s3_and_an_imported_server_is_switched_as_root() {
+fn a_cron_job_saves_to_s3_and_an_imported_server_moves_in_as_root() {
     in_cluster(6, || {
         std::thread::scope(|scope| {
-            scope.spawn(switch_from_a_deployment);
+            scope.spawn(move_from_a_deployment);
             back_up_destroy_and_restore();
         });
     });

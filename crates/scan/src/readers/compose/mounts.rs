@@ -114,21 +114,6 @@ impl<'p> Mounts<'p> {
         }
     }
 
-    /// The named volumes of a service, by their targets. Leaves out those with a variable, which may have another value on the
-    /// user's machine.
-    pub(super) fn literal_volumes(&self, service: &Service, loader: &Loader<'_>) -> Vec<(PathBuf, String)> {
-        let mut volumes = Vec::new();
-        for (target, spec) in &self.specs[service.name.as_str()] {
-            let MountSource::Volume(name) = &spec.source else { continue };
-            // The short syntax is the only one that cannot have options such as `subpath`.
-            let written = loader.sources.slice(loader.sources.resolve(spec.span)).trim_matches(['"', '\'']);
-            if written.strip_prefix(name.as_str()).is_some_and(|rest| rest.starts_with(':')) {
-                volumes.push((target.clone(), name.to_string()));
-            }
-        }
-        volumes
-    }
-
     /// What the container sees at the target of a mount.
     fn content(
         &self,

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
-use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, MappedText, SourceId, Span, builtin};
 use cachewright_model::runtime::ProjectName;
@@ -28,8 +27,6 @@ const RESOURCE_SECTIONS: [&str; 4] = ["volumes", "configs", "secrets", "networks
 #[derive(Default)]
 pub(super) struct Project {
     pub name: ProjectName,
-    /// The files that would be passed with `-f`, without those that they include or extend.
-    pub files: Arc<[PathBuf]>,
     pub services: BTreeMap<String, Service>,
     pub budget: Budget,
     /// Top-level volumes, configs, secrets and networks, by section and name.
@@ -90,7 +87,6 @@ impl Project {
     pub(super) fn load(files: &[InputFile], loader: &mut Loader<'_>) -> Result<Self, LimitExceeded> {
         let mut project = Project::default();
         let Some(first) = files.first() else { return Ok(project) };
-        project.files = files.iter().map(|file| file.path.clone()).collect();
         project.name.directory = loader.files.dir_name(first.dir());
         let start = first.text.span().shrink_to_start();
         let mut variables = Variables::default();

@@ -1,7 +1,7 @@
 //! Turns a merged service into a container.
 
 use cachewright_diagnostic::{MappedText, Provenance, Spanned};
-use cachewright_model::runtime::{ComposeService, Handle, ProbeKind};
+use cachewright_model::runtime::ProbeKind;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::image::ImageReference;
 
@@ -94,31 +94,12 @@ impl Service {
         network::configure(self, links, &mut container);
         mounts.add_to(&mut container, self, loader);
 
-        // The handle lets `docker compose` commands refer to the service. A container that another format declares has
-        // no Compose files, so it gets none.
-        let has_own_network =
-            container.runtime.network.is_none() && self.definition["network_mode"].is_null();
-        if !project.files.is_empty() && has_own_network {
-            container.runtime.handle = Some(Handle::Service(Box::new(ComposeService {
-                files: project.files.clone(),
-                name: self.name.to_string(),
-                networks: self.network_keys(),
-                volumes: mounts.literal_volumes(self, loader),
-            })));
-        }
         for hook in self.definition["post_start"].items() {
             project.budget.spend(container.files.clone_size() + VALUE_OVERHEAD_BYTES, hook.span)?;
             let args = arguments(&hook["command"], &mut container.unknowns);
             container.run_hook(args.unwrap_or_default(), loader);
         }
         Ok(container)
-    }
-
-    fn network_keys(&self) -> Vec<String> {
-        match self.definition["networks"].entries() {
-            [] => vec!["default".to_owned()],
-            entries => entries.iter().map(|(key, _)| key.to_string()).collect(),
-        }
     }
 
     /// The container as its image or Dockerfile defines it. If neither can be read, any of its settings may differ.

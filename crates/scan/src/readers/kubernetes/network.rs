@@ -3,9 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use cachewright_diagnostic::Spanned;
-use cachewright_model::runtime::{
-    Handle, NetworkMode, PodHandle, PodService, PortScope, PublishedPort, ServiceAddress,
-};
+use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort, ServiceAddress};
 
 use super::manifests::Resource;
 use super::pod::{Pod, expanded_size};
@@ -95,29 +93,6 @@ impl<'a> Pod<'a> {
         Some(ServiceAddress { names: dns_names(service.name.as_str(), self.workload).into(), ports })
     }
 
-    /// What `kubectl` needs in order to reach a container. `None` if `kubectl exec` cannot name this pod.
-    pub(super) fn handle(&self, container: &Yaml, services: &[&Resource]) -> Option<Handle> {
-        let exec_target = match &self.name {
-            Some(name) => format!("pod/{name}"),
-            None if self.workload.kind == "Deployment" => {
-                format!("deployment/{}", self.workload.name.as_str())
-            }
-            None => return None,
-        };
-
-        Some(Handle::Pod(Box::new(PodHandle {
-            exec_target,
-            // Our template of a chart may give its containers other names than the real chart does.
-            container: if self.workload.chart_origin.is_some() {
-                None
-            } else {
-                container["name"].as_str().map(str::to_owned)
-            },
-            services: services.iter().map(|service| pod_service(service, container)).collect(),
-            has_stated_namespace: self.workload.namespace.is_some(),
-        })))
-    }
-
     pub(super) fn published_ports(&self, container: &Yaml, services: &[&Resource]) -> Vec<PublishedPort> {
         let mut ports: Vec<_> = container["ports"].items().iter().filter_map(host_port).collect();
         let budget = &self.manifests.budget;
@@ -142,15 +117,6 @@ fn is_headless(service: &Resource) -> bool {
 fn has_cluster_ip(service: &Resource) -> bool {
     let ip = &service.spec()["clusterIP"];
     ip.is_null() || ip.as_str().is_some_and(|ip| ip != "None")
-}
-
-fn pod_service(service: &Resource, container: &Yaml) -> PodService {
-    let entries = service.spec()["ports"].items().iter().take(MAX_SERVICE_PORTS);
-    PodService {
-        name: service.name.to_string(),
-        is_headless: is_headless(service),
-        target_ports: entries.map(|entry| container_port(target_port(entry), container)).collect(),
-    }
 }
 
 /// The port of the pod that an entry in the `ports` of a Service forwards to.

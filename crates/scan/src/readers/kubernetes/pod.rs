@@ -120,9 +120,9 @@ impl<'a> Pod<'a> {
             container.is_likely_client = is_likely_client(yaml, follows_server);
             container.addresses = self.addresses(&services);
             container.runtime.namespace = Some(self.workload.namespace_or_default().to_owned());
+            container.runtime.is_namespace_assumed = self.workload.namespace.is_none();
             container.runtime.services = self.service_addresses(yaml, &services);
             container.runtime.has_only_shared_addresses = self.has_only_shared_addresses(&services);
-            container.runtime.handle = self.handle(yaml, &services);
             container.runtime.ports = self.published_ports(yaml, &services);
             // A `postStart` hook may change the running server, as with `CONFIG SET`.
             let hook = yaml["lifecycle"]["postStart"]["exec"]["command"].items();

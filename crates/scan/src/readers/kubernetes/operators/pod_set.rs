@@ -9,7 +9,7 @@ use std::slice::Chunks;
 use std::sync::LazyLock;
 
 use cachewright_diagnostic::{MappedText, Spanned, Syntax};
-use cachewright_model::runtime::{Handle, NetworkMode, PodHandle, Runtime};
+use cachewright_model::runtime::{NetworkMode, Runtime};
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::names::CLIENT_OUTPUT_BUFFER_LIMIT;
 
@@ -215,19 +215,14 @@ impl<'a> PodSet<'a> {
         self.container.runtime.operator_users_note =
             TEMPLATES[self.operator].get("users-note").map(String::as_str);
         self.container.runtime.namespace = Some(self.resource.namespace_or_default().to_owned());
+        self.container.runtime.is_namespace_assumed = self.resource.namespace.is_none();
         self.container.runtime.replicas = Some(Spanned::new(self.count, name.span()));
         (0..self.count).map_while(|ordinal| self.server(ordinal, loader)).collect()
     }
 
     /// The server of one pod. `None` once the budget, which limits the work for hostile manifests, is spent.
     fn server(&self, ordinal: u32, loader: &mut Loader<'_>) -> Option<ExistingServer> {
-        let mut container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };
-        // The handle lists no Services, because the operator would undo any change of them.
-        container.runtime.handle = Some(Handle::Pod(Box::new(PodHandle {
-            exec_target: format!("pod/{}-{ordinal}", self.workload),
-            has_stated_namespace: self.resource.namespace.is_some(),
-            ..PodHandle::default()
-        })));
+        let container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };
         let mut server = container.servers(loader).pop()?;
         if self.is_replicated && ordinal > 0 {
             server.add_config(&self.render("replica"), Syntax::RedisConf, &Process::default(), loader);
