@@ -192,10 +192,22 @@ fn write_imported_servers(
     }
     exit = write_spec(args, &text, missing_variables.into_iter(), exit, output)?;
 
+    print_addresses(imported, output);
     if let Some(step) = imported.next_step {
         output.eprint(format!("\n{step}"));
     }
     Ok(exit)
+}
+
+fn print_addresses(imported: &ImportedSpec, output: &mut Output) {
+    if imported.addresses.is_empty() {
+        return;
+    }
+    let mut table = TextTable::with_header(["OLD ADDRESS", "NEW ADDRESS"]);
+    for change in &imported.addresses {
+        table.row([change.old.to_string(), change.new.to_string()]);
+    }
+    output.eprint(format!("\n{}", table.render(output.terminal_width())));
 }
 
 /// Prints the table of `--report`: what became of each line of the files.

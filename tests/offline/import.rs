@@ -104,6 +104,114 @@ fn what_the_new_containers_lack_is_named() {
     insta::assert_snapshot!(imports.concat());
 }
 
+/// A Flux release of a chart, such as `bitnami/redis 20.6.0`. `values` are in YAML's flow style.
+fn helm_release(chart: &str, values: &str) -> String {
+    let (repository, chart) = chart.split_once('/').unwrap();
+    let (chart, version) = chart.split_once(' ').unwrap();
+    format!(
+        "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{name: kv, namespace: shop}}\nspec:\n  \
+         chart: {{spec: {{chart: {chart}, version: {version}, sourceRef: {{name: {repository}}}}}}}\n  values: {{{values}}}\n"
+    )
+}
+
+/// The table of addresses, the notes about addresses, and the spec's proxy.
+fn addresses(name: &str, text: &str) -> String {
+    let run = run_in(temp_dir_with(&[(name, text)]).path(), &["import", name]);
+    let table =
+        run.err.split("\n\n").find(|part| part.starts_with("OLD")).unwrap_or_else(|| panic!("{}", run.err));
+    let mut lines: Vec<&str> = run.err.lines().filter(|line| line.contains("kubectl get")).collect();
+    lines.extend(run.out.lines().filter(|line| !line.starts_with('#') && line.contains("proxy")));
+    lines.push(table.trim_end());
+    lines.join("\n")
+}
+
+#[test]
+fn each_service_of_a_chart_is_listed_or_its_value_is_named() {
+    let mut output = Vec::new();
+    for (chart, values) in [
+        ("bitnami/redis 20.6.0", "sentinel: {enabled: true, masterService: {enabled: true}}"),
+        (
+            "bitnami/redis 19.6.0",
+            "sentinel: {enabled: true, service: {createMaster: true, type: NodePort, nodePorts: {redis: 30001}}}",
+        ),
+        ("bitnami/valkey 3.0.5", "sentinel: {enabled: true, service: {createPrimary: true}}"),
+        (
+            "bitnami/redis 20.6.0",
+            "useExternalDNS: {enabled: true}, master: {service: {type: LoadBalancer}}, replica: {replicaCount: 1}",
+        ),
+        ("bitnami/redis-cluster 11.0.5", "cluster: {nodes: 3, replicas: 0}"),
+        ("bitnami/memcached 7.5.3", "service: {ports: {memcached: 11000}}, serviceAccount: {create: true}"),
+        ("valkey/valkey 0.11.0", "replica: {enabled: true, replicas: 1}"),
+        ("cloudpirates/redis 0.34.3", "architecture: replication, replicaCount: 2"),
+        (
+            "cloudpirates/redis 0.34.3",
+            "architecture: replication, sentinel: {enabled: true, masterService: {enabled: true}}",
+        ),
+        ("cloudpirates/memcached 0.9.3", "ingress: {enabled: true}"),
+    ] {
+        output.push(format!(
+            "# {chart}: {values}\n{}\n",
+            addresses("release.yaml", &helm_release(chart, values))
+        ));
+    }
+    insta::assert_snapshot!(output.join("\n"));
+}
+
+const SERVICES_OF_EVERY_TYPE: &str = "
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: kv, namespace: shop}
+spec:
+  serviceName: kv-pods
+  template:
+    metadata: {labels: {app: kv}}
+    spec:
+      containers:
+        - {name: main, image: 'redis:7.4', ports: [{name: db, containerPort: 6379, hostPort: 16379}]}
+        - {name: app, image: shop}
+---
+apiVersion: v1
+kind: List
+items:
+  - {kind: Service, metadata: {name: inside}, spec: {selector: {app: kv}, clusterIP: 10.96.0.9, ports: [{port: 7000, targetPort: db}, {port: 80}]}}
+  - {kind: Service, metadata: {name: nodes}, spec: {selector: {app: kv}, type: NodePort, ports: [{port: 6379, nodePort: 30001}]}}
+  - kind: Service
+    metadata: {name: outside, annotations: {external-dns.alpha.kubernetes.io/hostname: kv.example.com}}
+    spec: {selector: {app: kv}, type: LoadBalancer, ports: [{port: 6379}]}
+  - {kind: Service, metadata: {name: alias}, spec: {type: ExternalName, externalName: inside.shop.svc.cluster.local}}
+  - {kind: Service, metadata: {name: writes}, spec: {selector: {app: kv, isMaster: 'true'}, ports: [{port: 6379}]}}
+  - {kind: Service, metadata: {name: reads}, spec: {selector: {app: kv, role: replica}, ports: [{port: 6379}]}}
+  - {kind: Service, metadata: {name: manual}, spec: {ports: [{port: 6379}]}}
+  - {kind: Service, metadata: {name: other}, spec: {selector: {app: other}, ports: [{port: 6379}]}}
+";
+
+const NAMES_AND_PORTS: &str = "
+services:
+  jobs:
+    image: redis:7.4
+    container_name: shop-jobs
+    networks: {default: {aliases: [queue], ipv4_address: 172.20.0.5}}
+    ports: ['6380:6379']
+  local: {image: 'redis:7.4', ports: ['127.0.0.1:6381:6379']}
+  pages: {image: 'memcached:1.6.38', scale: 2}
+";
+
+#[test]
+fn each_old_address_is_listed_with_the_new_one() {
+    let operator = "apiVersion: databases.spotahome.com/v1\nkind: RedisFailover\nmetadata: {name: kv}\nspec: {redis: {replicas: 2}}\n";
+    let inputs = [
+        ("manifests.yaml", SERVICES_OF_EVERY_TYPE),
+        ("operator.yaml", operator),
+        ("compose.yaml", NAMES_AND_PORTS),
+        ("redis.conf", "bind 10.0.0.1 -::1\nport 7000\nunixsocket /run/redis.sock\n"),
+        ("memcached.conf", "-m 64\n-l 127.0.0.1,10.0.0.1:11212\n"),
+        ("redis.service", "[Service]\nExecStart=/usr/bin/redis-server --port 7000\n"),
+    ];
+    insta::assert_snapshot!(
+        inputs.map(|(name, text)| format!("# {name}\n{}\n", addresses(name, text))).join("\n")
+    );
+}
+
 #[test]
 fn a_module_that_the_new_image_lacks_is_an_error() {
     let compose = "\

@@ -17,9 +17,11 @@
 //! | the platform; the settings and users | `platform.rs`; `settings.rs` |
 //! | the spec for a managed service | `managed.rs` |
 //! | what the user has to review | `notes.rs` |
+//! | the old and new addresses of clients | `clients.rs` |
 //! | the comparison with the finished spec | `verify.rs` |
 
 mod addresses;
+mod clients;
 mod format;
 mod implied;
 mod lines;
@@ -46,6 +48,7 @@ use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::catalog::{Modules, Release, Target};
 use cachewright_servers::names::LOADMODULE;
 
+pub use self::clients::{AddressChange, NewAddress, OldAddress};
 pub(crate) use self::lines::{LineOutcome, LineReport};
 pub use self::managed::import_caches;
 pub use self::notes::{Note, Severity};
@@ -77,6 +80,8 @@ pub struct ImportedSpec {
     pub lines: Vec<LineReport>,
     /// What was guessed, changed, lost or unreadable, the most severe last. The spec begins with the same notes.
     pub notes: Vec<Note>,
+    /// Each address that clients of the old servers can use, and what replaces it.
+    pub addresses: Vec<AddressChange>,
     /// What to do with the spec, as text to print. `None` if `apply` can take the servers over.
     pub next_step: Option<&'static str>,
     /// The result of compiling and checking the spec.
@@ -218,10 +223,13 @@ fn generate(
     notes.extend(notes::shared_variables(&instances, &nodes, &secrets));
     notes.extend(notes::differences(&lines).chain(notes::from_check(&compiled)));
 
+    notes.extend(clients::notes(stack));
+    let declared: Vec<_> = stack_indexes.iter().map(|index| &stack.servers[*index]).collect();
+    let addresses = clients::address_changes(&instances, &declared, &nodes, compiled.model.as_ref());
     let next_step = next_step(&instances);
     let nodes =
         nodes.into_iter().map(|(index, rendered)| (rendered.node.name(), stack_indexes[index])).collect();
-    Ok(ImportedSpec { text: body, secrets, lines, notes, next_step, compiled, nodes })
+    Ok(ImportedSpec { text: body, secrets, lines, notes, addresses, next_step, compiled, nodes })
 }
 
 fn next_step(instances: &[ImportedInstance<'_>]) -> Option<&'static str> {

@@ -22,6 +22,7 @@ use cachewright_servers::names::{
 };
 use cachewright_servers::value::Value;
 
+use super::clients::is_about_addresses;
 use super::lines::LineOutcome;
 use super::{ImportedSpec, Note, Severity};
 use crate::to_spec::{ImportedInstance, SpecDraft};
@@ -301,7 +302,9 @@ fn left_out_keys(runtime: &Runtime, sources: &Sources) -> Option<Note> {
         // These go into the pod unchanged, and no other note names them.
         let is_copied = |key: &str| ["lifecycleHooks", "podAnnotations", "podLabels"].contains(&key);
         let copied = values.read.paths().filter(|(path, _)| path.split('.').any(is_copied));
-        for (path, span) in values.unread.paths().chain(copied) {
+        // Values about addresses have a note of their own.
+        let unread = values.unread.paths().filter(|(path, _)| !is_about_addresses(path));
+        for (path, span) in unread.chain(copied) {
             if !Values::CHART_KEYS.contains(&path) {
                 // The first two levels are enough to recognize a value, such as `master.sidecars`.
                 let prefix: Vec<&str> = path.split('.').take(2).collect();

@@ -60,6 +60,8 @@ pub struct Runtime {
     pub project_hosts: Option<Arc<BTreeSet<String>>>,
     /// The Kubernetes Services that forward to it, except headless ones.
     pub services: Vec<ServiceAddress>,
+    /// Every address at which clients may reach its pod, also the uncertain ones. Only `import` uses them.
+    pub pod_addresses: Vec<ClientAddress>,
     /// Whether none of its Services is headless, so that clients cannot choose a pod.
     pub has_only_shared_addresses: bool,
     /// The Kubernetes namespace.
@@ -279,6 +281,51 @@ pub struct ServiceAddress {
     pub names: Vec<String>,
     /// (Port of the Service, port in the container).
     pub ports: Vec<(u16, u16)>,
+}
+
+/// An address at which clients may reach a server.
+#[derive(Debug, Clone)]
+pub struct ClientAddress {
+    pub kind: AddressKind,
+    /// For a load balancer, a node port or a host port, the name of its Service or workload. It may be confidential.
+    pub host: String,
+    /// The port that clients use. `None` if it is assigned at start, or unknown.
+    pub port: Option<u16>,
+    /// The port of the server. `None` if it is unknown.
+    pub target: Option<u16>,
+}
+
+impl ClientAddress {
+    /// A name that leads straight to the server, and so has all its ports.
+    pub fn direct(host: String) -> Self {
+        ClientAddress { kind: AddressKind::Name, host, port: None, target: None }
+    }
+
+    pub fn is_direct(&self) -> bool {
+        self.kind == AddressKind::Name && self.port.is_none() && self.target.is_none()
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AddressKind {
+    /// The name or address of a host, container, pod or Service.
+    Name,
+    /// A Service that is meant for the primary alone.
+    Primary,
+    /// Any other Service that gets its pods at run time.
+    Uncertain,
+    /// An IP address or a DNS record that a Service asks for.
+    Fixed,
+    LoadBalancer,
+    NodePort,
+    HostPort,
+}
+
+impl AddressKind {
+    /// Whether it is a name in the network of the servers.
+    pub fn is_internal(self) -> bool {
+        matches!(self, AddressKind::Name | AddressKind::Primary | AddressKind::Uncertain)
+    }
 }
 
 /// Who can connect to a published port, from fewest to most.

@@ -42,7 +42,7 @@ fn shell(dir: &Path, script: &str) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// `sessions` has a volume and an alias. `jobs` saves nothing, and has a replica.
+/// `sessions` has a volume and an alias. `jobs` has a replica.
 const PROJECT: &str = r#"
 services:
   sessions:
@@ -52,7 +52,7 @@ services:
     volumes: ["sessions:/data"]
   jobs:
     image: redis:7.4
-    command: [--requirepass, literal-0123456789, --maxmemory, 64mb, --save, ""]
+    command: [--requirepass, literal-0123456789, --maxmemory, 64mb]
   jobs-1:
     image: redis:7.4
     command: [--requirepass, literal-0123456789, --maxmemory, 64mb, --masterauth, literal-0123456789, --replicaof, jobs, "6379"]

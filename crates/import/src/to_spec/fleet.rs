@@ -214,7 +214,12 @@ impl<'i> SkeletonBuilder<'i, '_> {
         if let [only] = members
             && let Some(port) = self.instances[*only].published_port()
         {
-            self.set(record, &["container", "publish"], RawValue::Integer(port.into()));
+            let value = if port.is_loopback {
+                text(&port.to_string())
+            } else {
+                RawValue::Integer(port.number.into())
+            };
+            self.set(record, &["container", "publish"], value);
             self.draft.published.insert(*only);
         }
         containers(prefix, members.len())

@@ -8,9 +8,9 @@ use std::path::Path;
 use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_live::Monitored;
 use cachewright_model::peers::{Endpoint, Resolver};
-use cachewright_model::runtime::{PortScope, PublishedPort};
-use cachewright_model::spec::Platform;
+use cachewright_model::runtime::PortScope;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
+use cachewright_model::spec::{HostPort, Platform};
 use cachewright_model::users::compare_users;
 use cachewright_model::{
     ConfigValue, Deployment, LineKey, ReadConfig, ReadLines, Refusal, ServerConfig, SettingKey, User,
@@ -249,16 +249,21 @@ impl<'s> ImportedInstance<'s> {
         self.value(DIR).map(Value::to_string).filter(|dir| dir.starts_with('/'))
     }
 
-    /// The host port at which the container is published on all addresses.
-    pub(super) fn published_port(&self) -> Option<u16> {
+    /// The host port at which the container is published on all addresses, or else on loopback.
+    pub(super) fn published_port(&self) -> Option<HostPort> {
         let runtime = self.server.runtime.as_ref()?;
         if !self.platform.is_one_machine() || self.server.kind == ConfigKind::Sentinel {
             return None;
         }
-        let is_public = |port: &&PublishedPort| !port.is_udp && port.scope == PortScope::AllInterfaces;
-        let port = runtime.ports.iter().filter(is_public).find(|port| port.target == self.port)?;
+        let find = |scope| {
+            runtime.ports.iter().find(|port| !port.is_udp && port.scope == scope && port.target == self.port)
+        };
+        let port = find(PortScope::AllInterfaces).or_else(|| find(PortScope::Loopback))?;
         // Docker may choose the number, but a spec has to name one.
-        Some(port.published.unwrap_or(port.target))
+        Some(HostPort {
+            number: port.published.unwrap_or(port.target),
+            is_loopback: port.scope == PortScope::Loopback,
+        })
     }
 
     /// The `auth-pass` of this running sentinel, which sentinels do not report. If the sentinel reaches a primary whose

@@ -138,6 +138,8 @@ impl StandIns {
             unused_config_files,
             missing_dirs,
             placed_files,
+            // No rule reads this, and `import` asks which of its names are public.
+            pod_addresses: _,
             // These keep their marks.
             image_name: _,
             secret_references: _,

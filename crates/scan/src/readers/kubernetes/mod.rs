@@ -2,6 +2,7 @@
 //! container does with its command and files is left to `process`.
 
 mod budget;
+mod client_addresses;
 mod environment;
 mod kustomize;
 mod manifests;

@@ -11,7 +11,7 @@ use super::runtime::number;
 use crate::yaml::Yaml;
 
 /// Bounds the work for each pod. No cache has as many.
-const MAX_SERVICE_PORTS: usize = 16;
+pub(super) const MAX_SERVICE_PORTS: usize = 16;
 
 impl<'a> Pod<'a> {
     /// The Services that select this pod, those with the narrowest selector first.
@@ -28,15 +28,20 @@ impl<'a> Pod<'a> {
     }
 
     /// Whether a Service is in a file with another version of this workload, and so belongs to that version.
-    fn belongs_to_other_version(&self, service: &Resource) -> bool {
+    pub(super) fn belongs_to_other_version(&self, service: &Resource) -> bool {
         let nearest = self.manifests.find(&self.workload.kind, &self.workload.name, service);
         nearest.is_some_and(|other| !other.is_in_file_of(self.workload) && other.is_in_file_of(service))
     }
 
+    /// The name of the Service below which the pod has a DNS name of its own.
+    pub(super) fn subdomain(&self) -> Option<&'a str> {
+        self.workload.spec()["serviceName"].as_str().or(self.spec["subdomain"].as_str())
+    }
+
     /// The DNS names and IP addresses that lead to this pod, the most specific first.
     pub(super) fn addresses(&self, services: &[&Resource]) -> Vec<String> {
-        let subdomain = self.workload.spec()["serviceName"].as_str().or(self.spec["subdomain"].as_str());
-        let pod_name = self.hostname().zip(subdomain).map(|(host, subdomain)| format!("{host}.{subdomain}"));
+        let pod_name =
+            self.hostname().zip(self.subdomain()).map(|(host, subdomain)| format!("{host}.{subdomain}"));
         let mut addresses = Vec::new();
         // The first address identifies the pod, so one without a DNS name of its own gets a stand-in.
         if pod_name.is_none() && (services.is_empty() || self.has_replicas()) {
@@ -110,7 +115,7 @@ pub(super) fn dns_names(name: &str, owner: &Resource) -> [String; 4] {
     [format!("{qualified}.svc.cluster.local"), format!("{qualified}.svc"), qualified, name.to_owned()]
 }
 
-fn is_headless(service: &Resource) -> bool {
+pub(super) fn is_headless(service: &Resource) -> bool {
     service.spec()["clusterIP"].as_str() == Some("None")
 }
 
@@ -120,7 +125,7 @@ fn has_cluster_ip(service: &Resource) -> bool {
 }
 
 /// The port of the pod that an entry in the `ports` of a Service forwards to.
-fn target_port(entry: &Yaml) -> &Yaml {
+pub(super) fn target_port(entry: &Yaml) -> &Yaml {
     if entry["targetPort"].is_null() { &entry["port"] } else { &entry["targetPort"] }
 }
 

@@ -128,9 +128,12 @@ impl<'a> Pod<'a> {
             let hook = yaml["lifecycle"]["postStart"]["exec"]["command"].items();
             container.run_hook(hook.iter().filter_map(Yaml::text).cloned().collect(), loader);
             container.runtime.secret_references = secret_references(yaml);
-            let found = container.servers(loader);
+            let mut found = container.servers(loader);
             if found.is_empty() {
                 sidecars.push(yaml["name"].span);
+            }
+            for runtime in found.iter_mut().filter_map(|server| server.runtime.as_mut()) {
+                runtime.pod_addresses = self.client_addresses(yaml, &services);
             }
             servers.extend(found.into_iter().take_while(|server| budget.add_server(server)));
         }

@@ -9,7 +9,7 @@ use std::slice::Chunks;
 use std::sync::LazyLock;
 
 use cachewright_diagnostic::{MappedText, Spanned, Syntax};
-use cachewright_model::runtime::{NetworkMode, Runtime};
+use cachewright_model::runtime::{ClientAddress, NetworkMode, Runtime};
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::names::CLIENT_OUTPUT_BUFFER_LIMIT;
 
@@ -222,7 +222,9 @@ impl<'a> PodSet<'a> {
 
     /// The server of one pod. `None` once the budget, which limits the work for hostile manifests, is spent.
     fn server(&self, ordinal: u32, loader: &mut Loader<'_>) -> Option<ExistingServer> {
-        let container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };
+        let mut container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };
+        let [_, name, ..] = self.addresses(ordinal);
+        container.runtime.pod_addresses = vec![ClientAddress::direct(name)];
         let mut server = container.servers(loader).pop()?;
         if self.is_replicated && ordinal > 0 {
             server.add_config(&self.render("replica"), Syntax::RedisConf, &Process::default(), loader);
