@@ -114,12 +114,13 @@ fn helm_release(chart: &str, values: &str) -> String {
     )
 }
 
-/// The table of addresses, the notes about addresses, and the spec's proxy.
+/// The table of addresses, the notes about addresses and logins, and the spec's proxy.
 fn addresses(name: &str, text: &str) -> String {
     let run = run_in(temp_dir_with(&[(name, text)]).path(), &["import", name]);
     let table =
         run.err.split("\n\n").find(|part| part.starts_with("OLD")).unwrap_or_else(|| panic!("{}", run.err));
-    let mut lines: Vec<&str> = run.err.lines().filter(|line| line.contains("kubectl get")).collect();
+    let mut lines: Vec<&str> =
+        run.err.lines().filter(|line| line.contains("kubectl get") || line.contains("login")).collect();
     lines.extend(run.out.lines().filter(|line| !line.starts_with('#') && line.contains("proxy")));
     lines.push(table.trim_end());
     lines.join("\n")
@@ -134,7 +135,7 @@ fn each_service_of_a_chart_is_listed_or_its_value_is_named() {
             "bitnami/redis 19.6.0",
             "sentinel: {enabled: true, service: {createMaster: true, type: NodePort, nodePorts: {redis: 30001}}}",
         ),
-        ("bitnami/valkey 3.0.5", "sentinel: {enabled: true, service: {createPrimary: true}}"),
+        ("bitnami/valkey 3.0.5", "sentinel: {enabled: true, primarySet: kv, service: {createPrimary: true}}"),
         (
             "bitnami/redis 20.6.0",
             "useExternalDNS: {enabled: true}, master: {service: {type: LoadBalancer}}, replica: {replicaCount: 1}",
@@ -145,7 +146,7 @@ fn each_service_of_a_chart_is_listed_or_its_value_is_named() {
         ("cloudpirates/redis 0.34.3", "architecture: replication, replicaCount: 2"),
         (
             "cloudpirates/redis 0.34.3",
-            "architecture: replication, sentinel: {enabled: true, masterService: {enabled: true}}",
+            "architecture: replication, auth: {enabled: false}, sentinel: {enabled: true, masterService: {enabled: true}}",
         ),
         ("cloudpirates/memcached 0.9.3", "ingress: {enabled: true}"),
     ] {

@@ -1,5 +1,5 @@
 //! Lists each address that clients of the old servers can use, with the address that replaces it. It also names what in
-//! the input may create further addresses.
+//! the input may create further addresses, and adds a proxy to the spec if an old address followed the primary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,12 +7,14 @@ use std::fmt;
 use cachewright_diagnostic::quoted_list;
 use cachewright_model::peers::same_host;
 use cachewright_model::runtime::{AddressKind, ClientAddress, NetworkMode, Runtime};
-use cachewright_model::{AnyNode, Model};
+use cachewright_model::spec::raw::RawValue;
+use cachewright_model::{AnyNode, Model, Topology};
+use cachewright_scan::existing::ImportedSecrets;
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::names::{UNIX_SOCKET, UNIXSOCKET};
 
 use crate::rendered::Rendered;
-use crate::to_spec::ImportedInstance;
+use crate::to_spec::{ImportedInstance, SpecDraft, set_path};
 use crate::{Note, Severity};
 
 /// A value of a chart or an operator is about addresses if a part of its path, in lower case, ends with one of these.
@@ -229,7 +231,10 @@ fn replacement(old: &OldAddress, destinations: &[Destination<'_>], model: Option
     match kind {
         AddressKind::Uncertain => return NewAddress::Unknown("this Service gets its pods at run time"),
         AddressKind::Primary if first.deployment.is_monitored() => {
-            return NewAddress::None("its clients must ask the sentinels for the primary");
+            return match model.proxy_address(first.deployment) {
+                Some(proxy) => NewAddress::Others([host_and_port(&proxy.host, proxy.port)].into()),
+                None => NewAddress::None("add `sentinel.proxy`, or let the clients ask the sentinels"),
+            };
         }
         _ if kind.is_internal() || first.platform().has_hosts() => {}
         _ if first.platform().has_pods() => {
@@ -278,12 +283,17 @@ impl Destination<'_> {
         let is_for_all = !matches!(old, OldAddress::Tcp { kind: AddressKind::Primary, .. })
             && count > 1
             && count == node.deployment.nodes.len();
-        match &model.namespace {
-            Some(namespace) if is_for_all && node.platform().has_pods() => {
-                Some(format!("{}.{}.svc:{port}", node.group_dir(), namespace.value))
+        let is_fixed_primary = matches!(node.deployment.topology, Topology::Replicated { .. })
+            && node.deployment.is_initial_primary(node.node);
+        // Both of these have a Service: see templates/kubernetes.yaml.j2.
+        let host = match &model.namespace {
+            Some(namespace) if node.platform().has_pods() && (is_for_all || is_fixed_primary) => {
+                let service = if is_for_all { node.group_dir() } else { node.id().to_string() };
+                format!("{service}.{}.svc", namespace.value)
             }
-            _ => Some(host_and_port(&model.host(node.host()).address.value, port)),
-        }
+            _ => model.host(node.host()).address.value.clone(),
+        };
+        Some(host_and_port(&host, port))
     }
 }
 
@@ -298,6 +308,36 @@ fn still_listens(old: &OldAddress, node: AnyNode<'_>) -> bool {
         let has_port = address.port.map_or(node.ports().contains(port), |own| own == *port);
         has_port && (address.is_wildcard() || same_host(address.host, host))
     })
+}
+
+/// Gives a proxy to each deployment behind Sentinel whose old pods have a Service for their primary.
+pub(super) fn add_proxies(
+    draft: &mut SpecDraft,
+    instances: &[ImportedInstance<'_>],
+    secrets: &mut ImportedSecrets,
+) {
+    let mut deployments = BTreeSet::new();
+    for ((section, name, _), index) in &draft.nodes {
+        let instance = &instances[*index];
+        let has_service = old_addresses(instance, instance.server)
+            .iter()
+            .any(|(address, _)| matches!(address, OldAddress::Tcp { kind: AddressKind::Primary, .. }));
+        if has_service
+            && instance.platform.has_pods()
+            && draft.monitored.contains(name)
+            && instance.server.kind == ConfigKind::Server
+        {
+            deployments.insert((*section, name.clone()));
+        }
+    }
+    for (section, name) in deployments {
+        let variable = secrets.add_new(&format!("{name}-proxy"));
+        draft.assumptions.push(format!(
+            "a Service leads to the primary of `{name}`, so the spec has `sentinel.proxy`: choose a new password for `{variable}`"
+        ));
+        let path = [section, &name, "sentinel", "proxy", "password", "env"];
+        set_path(&mut draft.root, &path, RawValue::Text(variable));
+    }
 }
 
 /// Whether a value of a chart or an operator may create or change an address of the servers.

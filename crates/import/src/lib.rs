@@ -199,6 +199,7 @@ fn generate(
         let skeleton = rendered_nodes(&model, &draft, &secrets);
         settings::add_settings(&mut draft, &instances, &skeleton);
     }
+    clients::add_proxies(&mut draft, &instances, &mut secrets);
     notes.extend(platform::notes(&instances, &draft, sources));
     notes.extend(draft.assumptions.iter().map(Note::warning));
     notes.extend(draft.deviations.iter().map(Note::error));

@@ -240,10 +240,15 @@ fn other_differences(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> Ve
     keys.retain(|key| !instance.lines.deciding.contains_key(key));
 
     let default_user = LineKey::User(DEFAULT_USER.to_owned());
+    let is_proxy_user = |name: &str| {
+        node.node.deployment.user(name).is_some_and(|user| user.derived_from == Some(Derivation::Proxy))
+    };
     let mut outcomes = Vec::new();
     for key in keys {
         let outcome = match key {
             _ if key == default_user || !node.has(&key) => LineOutcome::Different,
+            // This user can only ask who the primary is.
+            LineKey::User(ref name) if is_proxy_user(name) => LineOutcome::Added,
             LineKey::User(_) => LineOutcome::Widened,
             LineKey::Setting(_) => LineOutcome::Added,
         };

@@ -54,6 +54,8 @@ pub(crate) struct SpecDraft {
     pub nodes: BTreeMap<(&'static str, String, String), usize>,
     /// The deployments that may have more replicas than the input shows, by name.
     pub may_have_more_replicas: BTreeSet<String>,
+    /// The deployments that sentinels monitor, by name.
+    pub monitored: BTreeSet<String>,
     /// The indexes of the instances whose port the spec publishes.
     pub published: BTreeSet<usize>,
     /// What the input leaves open, and the user should confirm.
@@ -655,6 +657,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
             }
             let deployment = RecordPath { section: self.target(group).engine.name(), name: &group.name };
             self.set(deployment, &["sentinel"], RawValue::Table(table));
+            self.draft.monitored.insert(group.name.clone());
             // Servers without a file must require the password that their sentinels use.
             if group.members.is_empty()
                 && let Some(password) = shared_password(std::slice::from_ref(monitor))

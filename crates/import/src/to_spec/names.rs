@@ -1,6 +1,7 @@
 //! Names for imported deployments and their nodes.
 
 use cachewright_model::spec::Platform;
+use cachewright_scan::ConfigKind;
 
 use super::ImportedInstance;
 
@@ -61,7 +62,13 @@ pub(super) fn name_on(platform: Platform, name: &str, instances: &[ImportedInsta
         name.to_owned()
     };
     let mut old_names = instances.iter().flat_map(|instance| &instance.server.addresses);
-    if platform.has_containers() && old_names.any(|old| clashes(platform, &name, old)) {
+    // The Service of a proxy must not replace the old one for the primary.
+    let has_sentinels = instances.iter().any(|instance| instance.server.kind == ConfigKind::Sentinel);
+    let runtimes = instances.iter().filter_map(|instance| instance.server.runtime.as_ref());
+    let mut services = runtimes.flat_map(|runtime| &runtime.pod_addresses);
+    let proxy = format!("{name}-primary.");
+    let proxy_clashes = has_sentinels && services.any(|service| service.host.starts_with(&proxy));
+    if platform.has_containers() && (proxy_clashes || old_names.any(|old| clashes(platform, &name, old))) {
         format!("{name}-server")
     } else {
         name

@@ -83,6 +83,16 @@ impl ImportedSecrets {
         SecretRef::Env(self.variable(password.value, &name, password.span))
     }
 
+    /// Adds a variable for a password that the old servers do not have, and that the user must choose. Returns its name.
+    pub fn add_new(&mut self, owner: &str) -> String {
+        let base = password_variable(owner);
+        let name = self.unused_name(if is_env_var(&base) { &base } else { "PASSWORD" });
+        let placeholder = format!("${{{name}}}").into_bytes();
+        self.passwords_by_name.insert(name.clone(), placeholder.clone());
+        self.variables.insert((placeholder, None), Variable { name: name.clone(), is_known: false });
+        name
+    }
+
     /// Whether this reference replaces a hash, although its variable holds the plain password.
     pub fn is_unhashed(&self, reference: &SecretRef) -> bool {
         matches!(reference, SecretRef::Env(name) if self.unhashed.contains(name))
