@@ -106,7 +106,7 @@ pub(super) fn selected_endpoints<'m>(
     let model = &spec.model;
     let nodes = select::nodes_with_sentinels(model, selectors)?;
     let secrets = spec.secrets(output)?;
-    Ok(endpoints(model, &nodes, &access::access(args, spec, &nodes, &secrets)?))
+    Ok(endpoints(model, &nodes, &access::access(args, spec, &nodes, &[], &secrets)?))
 }
 
 /// Analyzes the servers of `spec`, or without a spec those that `--url` leads to. Each round finds the servers, measures

@@ -5,19 +5,31 @@
 
 : "${follows?}" # HOST PORT of the initial primary; empty on the initial primary itself
 : "${moves?}"   # a list of HOST OLD NEW: a server's replication port before and after a move to TLS
+: "${replica_of=}" # HOST PORT of a primary outside the spec
+# Only the first start takes its role from the spec, so the files from before a cut-over cannot undo it.
+follows=${replica_of:-$follows}
 
 # Sets `role` to the `replicaof` line for a new working file. It is empty for a primary.
 find_role() {
     find_predecessor
-    # After a scale-down to one container, the primary that it has followed is gone.
-    [ "$kind" != standalone ] || has_part host || return 0
     # The role of a cluster node is in its cluster file.
     if [ "$kind" != cluster ] && has_content "$old"; then
         role_in "$old"
-    elif [ "$kind" = replicated ] || [ "$kind" = watched ]; then
+        # After a scale-down to one container, the primary that it has followed is gone.
+        [ "$kind" != standalone ] || has_part host || follows_outside_primary || role=''
+    elif [ "$kind" = replicated ] || [ "$kind" = watched ] || [ -n "$replica_of" ]; then
         first_role
     fi
     for_each "$moves" translate_role
+}
+
+# The files may lose `replica-of` before the cut-over, which only `cachewright apply` can do without losing writes.
+note_outside_primary() {
+    [ -z "$replica_of" ] || echo "replicaof $replica_of" >"$work/.replica-of" || cannot_write
+}
+
+follows_outside_primary() {
+    [ -n "$replica_of" ] || grep -qsxF "$role" "$work/.replica-of"
 }
 
 # Sets `role` to the effective `replicaof` line in a file: the last one. It is empty if there is none, or for `no
@@ -176,6 +188,8 @@ consider_peers() {
             *,*) [ -n "$role" ] || refuse_loss "$matching are all primaries" 'make one a replica of the other first' ;;
             *) follow "${matching%:*} ${matching##*:}" ;;
         esac
+    elif [ -n "$replica_of" ] && has_peers following && [ "$(other_primaries)" != "$replica_of" ]; then
+        refuse_loss "its replicas ($matching) have been cut over, and would copy the old keys of $replica_of" 'roll out files without replica-of'
     fi
     [ -n "$role" ] || protect_others
 }

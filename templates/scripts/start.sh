@@ -66,7 +66,7 @@ is_current() {
 
 # Of its old working file, a server keeps only its role.
 make_server_file() {
-    old=$working is_first='' role=''
+    old=$working is_first='' role=${replica_of:+replicaof $replica_of}
     ! is_current || return 0
     with_part roles find_role
     make_staging_dir
@@ -84,6 +84,7 @@ install() {
     # Without the stamp, old users do not come back if the spec has users again.
     [ -n "$users" ] || rm -f "$work/users.acl.stamp"
     with_part roles remove_predecessor
+    with_part roles note_outside_primary
     [ -n "$(with_part certificates with_part data-dir running_server)" ] || with_part certificates record_certificates
     rm -f "$work/.next-start" "$work/.accept-data-loss" "$work/.needs-failover" "$work/.last-write"
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anstyle::Style;
+use cachewright_change::running::OUTSIDE_LINK_ADVICE;
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::table::TextTable;
@@ -292,6 +293,7 @@ pub fn losses(losses: &[Loss], options: HumanOptions) -> String {
 /// What the operator can do after a wait has timed out with this problem. `None` if there is no specific advice.
 fn timeout_help(problem: &Problem, invocation: &Invocation<'_>) -> Option<&'static str> {
     Some(match problem {
+        Problem::NoOutsideLink(_) => OUTSIDE_LINK_ADVICE,
         Problem::Unresponsive(_) if !invocation.controls_units => {
             "check that the server runs and can be reached from here, and read its log. If the server needs a \
              password that is not in the spec, set REDISCLI_AUTH to that password, and name its user with `--user`"

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_model::{AnyNode, NodeId};
+use cachewright_platforms::checksum;
 use cachewright_render::{Artifact, BackupUnits, MANIFEST};
 use cachewright_servers::catalog::{Engine, Target};
 
@@ -44,6 +45,11 @@ pub(super) fn for_node<'m>(
     node: &AnyNode<'m>,
 ) -> FilesByName<'m> {
     files.get(&(node.group_dir(), Some(node.id()))).cloned().unwrap_or_default()
+}
+
+/// Whether the files of a node differ in what its container is replaced for.
+pub(super) fn replaces_container(old: &FilesByName<'_>, new: &FilesByName<'_>) -> bool {
+    checksum(old.values().map(|file| &*file.bytes)) != checksum(new.values().map(|file| &*file.bytes))
 }
 
 /// Adds the changes of units and kernel settings, and the list of changed files.

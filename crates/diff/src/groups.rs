@@ -21,6 +21,7 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
         let name = &deployment.name.value;
         let Some(previous) = old.servers().find(|other| other.name.value == *name) else { continue };
         let mut changes = Vec::from_iter(topology_change(previous, deployment));
+        changes.extend(replica_of_change(previous, deployment));
 
         let old_shards = shards(old, previous);
         let new_shards = shards(new, deployment);
@@ -167,6 +168,30 @@ pub(super) fn topology_change(previous: &Deployment, deployment: &Deployment) ->
     let [live, wanted] =
         [previous, deployment].map(|side| ComparedValue::Text(side.topology.name().to_owned()));
     Some(Change { action, ..Change::new(Subject::Topology, ChangeClass::Changed, wanted, live) })
+}
+
+/// A change of `replica-of`. Under our units, the steps say what it takes and risks.
+fn replica_of_change(previous: &Deployment, deployment: &Deployment) -> Option<Change> {
+    if previous.replica_of == deployment.replica_of {
+        return None;
+    }
+    let [live, wanted] = [previous, deployment].map(|side| match &side.replica_of {
+        Some(primary) => ComparedValue::Replica { primary: primary.clone(), is_link_down: false },
+        None => ComparedValue::Primary,
+    });
+    let change = Change::new(Subject::Role, ChangeClass::Changed, wanted, live);
+    if deployment.platform().has_units() {
+        return Some(change);
+    }
+    let warning = if deployment.replica_of.is_some() {
+        "the servers replace their keys with a copy of that primary's, and refuse writes"
+    } else {
+        "cut over before you roll out the files: a server that becomes the primary in another way misses the last writes"
+    };
+    let action = Action::Manual(
+        "run `cachewright apply` with this spec: see `cachewright explain moving-in`".to_owned(),
+    );
+    Some(change.action(action).risky(Hazard::new([Risk::DataLoss], warning)))
 }
 
 /// The change from `before` to `after` shards, in which `moved` slots get another owner.

@@ -176,12 +176,11 @@ pub fn diff<'m>(old: DiffSide<'m>, new: DiffSide<'m>) -> Diff<'m> {
         let mut changes = servers.changes();
         changes.extend(nodes::rename_change(old_node, new_node));
         changes.extend(nodes::service_changes(old_node, new_node));
-        files::add_file_changes(
-            &files::for_node(&old_files, old_node),
-            &files::for_node(&new_files, new_node),
-            new_node.target(),
-            &mut changes,
-        );
+        let before = files::for_node(&old_files, old_node);
+        let after = files::for_node(&new_files, new_node);
+        if !new_node.platform().has_containers() || files::replaces_container(&before, &after) {
+            files::add_file_changes(&before, &after, new_node.target(), &mut changes);
+        }
         let limits = [old_memory.get(&old_node.host()), new_memory.get(&new_node.host())];
         platforms::adjust_for_container([old_node, new_node], limits, &mut changes);
         platforms::adjust_for_host(new_node, &mut changes);

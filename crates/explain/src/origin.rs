@@ -85,11 +85,14 @@ impl OriginReport<'_> {
                 lines.extend(span.map(Origin::Deployment).map(set_by));
                 lines
             }
-            SettingSource::ReplicaOf(primary) => vec![
+            SettingSource::ReplicaOf(ref primary) => vec![
                 "managed by the servers: no rendered file sets it".to_owned(),
                 match primary {
-                    Some((host, port)) => {
-                        format!("at the first start, start.sh sets `replicaof {host} {port}`")
+                    Some(primary) => {
+                        format!(
+                            "at the first start, start.sh sets `replicaof {} {}`",
+                            primary.host, primary.port
+                        )
                     }
                     None => "at the first start, this node is not a replica".to_owned(),
                 },

@@ -157,6 +157,11 @@ impl RedisClient {
         Ok(Observed::from_rows(&Rows::from_lines(&self.query_strings(&["INFO"])?.concat())))
     }
 
+    /// Like [`Self::info`], with the statistics of commands from the same moment.
+    pub fn info_all(&mut self) -> Result<Observed, ClientError> {
+        Ok(Observed::from_rows(&Rows::from_lines(&self.query_strings(&["INFO", "all"])?.concat())))
+    }
+
     /// Reads the state of the server again, and keeps the settings, users and certificate of `recent`. `None` if it has
     /// restarted since.
     pub fn refresh(&mut self, recent: &ServerState) -> Result<Option<ServerState>, ClientError> {

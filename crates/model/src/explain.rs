@@ -7,6 +7,7 @@ use cachewright_servers::catalog::{Engine, VersionRange, memcached, sentinel};
 use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MONITOR, REPLICAOF};
 
 use super::lower::last_known_version;
+use super::peers::Address;
 use super::{AnyNode, Deployment, Model, Monitor, Node, NodeKind, Setting};
 use crate::spec::SecretRef;
 
@@ -41,7 +42,7 @@ pub enum SettingSource<'m> {
     Invalid(Option<Span>),
     /// `replicaof`, which servers change at run time, so it is never rendered. Holds the address and port of the
     /// initial primary, unless the node starts as a primary.
-    ReplicaOf(Option<(&'m str, u16)>),
+    ReplicaOf(Option<Address>),
     /// `sentinel monitor`, derived from the initial primary and the quorum.
     Monitor {
         primary: Spanned<(&'m str, u16)>,
@@ -123,8 +124,7 @@ impl<'m> Explainer<'m> {
             .ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
         let AnyNode { deployment, node } = self.node;
         let source = if deployment.is_server() && directive.name == REPLICAOF {
-            let primary = deployment.initial_primary().filter(|primary| primary.id != node.id);
-            SettingSource::ReplicaOf(primary.map(|primary| self.replication_address(deployment, primary)))
+            SettingSource::ReplicaOf(deployment.initial_upstream(self.model, node))
         } else {
             self.invalid_or_unset(facts.name, facts.default)
         };

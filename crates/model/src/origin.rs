@@ -57,6 +57,8 @@ pub enum Derivation {
     Backup,
     #[strum(to_string = "the proxy table")]
     Proxy,
+    #[strum(to_string = "`replica-of`")]
+    ReplicaOf,
     #[strum(to_string = "the TLS table")]
     Tls,
     #[strum(to_string = "`modules`")]
@@ -70,7 +72,11 @@ impl Derivation {
     pub fn is_replaceable(self) -> bool {
         matches!(
             self,
-            Derivation::ListenAddress | Derivation::NodeName | Derivation::Backup | Derivation::Platform
+            Derivation::ListenAddress
+                | Derivation::NodeName
+                | Derivation::Backup
+                | Derivation::ReplicaOf
+                | Derivation::Platform
         )
     }
 }

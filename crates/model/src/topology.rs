@@ -19,6 +19,7 @@ use super::backup::Backup;
 use super::keyspace::Keyspace;
 use super::managed::Managed;
 use super::origin::Derivation;
+use super::peers::Address;
 use super::service::Service;
 use super::settings::{Setting, SettingValue, Settings};
 use super::users::{Permissions, evaluate_rules};
@@ -272,6 +273,8 @@ pub struct Deployment {
     pub spec_partially_parsed: bool,
     /// The ACL users by name, including `default`; empty if none are declared.
     pub users: Vec<User>,
+    /// The primary outside the spec from which all its nodes replicate.
+    pub replica_of: Option<Address>,
     /// The user that replicas log in as.
     pub replication: Option<Login>,
     /// The user that sentinels log in as on the servers that they monitor, and on each other if it is their [`Self::admin`].
@@ -322,6 +325,7 @@ impl Deployment {
             all_nodes_resolved: true,
             spec_partially_parsed: false,
             users: Vec::new(),
+            replica_of: None,
             replication: None,
             auth: None,
             observer: None,
@@ -523,6 +527,15 @@ impl Deployment {
             Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => self.nodes.get(primary),
             Topology::Standalone | Topology::Cluster { .. } => None,
         }
+    }
+
+    /// The address that a node replicates from at its first start. `None` if it starts as a primary, or in a cluster.
+    pub fn initial_upstream(&self, model: &Model, node: &Node) -> Option<Address> {
+        if self.replica_of.is_some() {
+            return self.replica_of.clone();
+        }
+        let primary = self.initial_primary().filter(|primary| primary.id != node.id)?;
+        Some(Address::new(&model.host(primary.host).address, self.replication_port(primary)))
     }
 
     /// Whether its rendered files say who the primary is, so that a failover makes them out of date. Behind Sentinel, only

@@ -13,6 +13,9 @@ const UNANNOUNCED_SWITCHOVER: &str =
     "clients lose their connections, and then get `READONLY` from the old primary";
 const MANUAL_FAILOVER: &str = "without Sentinel, you must point your clients to the new primary yourself. They lose \
                                their connections, and then get `READONLY` from the old primary";
+const CUT_OVER: &str = "then point the clients to the new primary, stop the old one, and roll out the new files. A \
+                        server that starts on an old plain file, or with old files and an empty disk, replaces its keys \
+                        with those of the old primary: see `cachewright explain moving-in`";
 const CLUSTER_MAP: &str = "the cluster map changes, so clients must refresh their topology. Lettuce 6 does not by \
                            default, and can keep failing: see `cachewright explain connect`";
 pub(super) const REMOVED_PASSWORD: &str = "open connections stay logged in, so a client that still has the old \
@@ -37,6 +40,9 @@ fn note(group: &Group, goal: &Goal, operation: &Operation) -> Option<&'static st
         }
         Operation::SwitchOver { .. } if group.watchers.iter().any(|watcher| watcher.has_reconfig_script) => {
             Some(SWITCHOVER_WITH_SCRIPT)
+        }
+        Operation::SwitchOver { from, .. } | Operation::CutOver { from } if group.is_outside(from) => {
+            Some(CUT_OVER)
         }
         Operation::SwitchOver { .. } if !group.watchers.is_empty() => Some(SWITCHOVER),
         Operation::SwitchOver { .. } if matches!(goal, Goal::Failover { .. }) => Some(MANUAL_FAILOVER),

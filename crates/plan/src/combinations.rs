@@ -106,7 +106,10 @@ impl ChangeKind {
         let work = &member.work;
         if !member.is_declared {
             // Someone else's server only matters if its keys are needed.
-            let leaves = member.is_leaving() || (member.is_running() && group.needs_keys_of(member));
+            // In a cut-over, the servers have them already, and the old primary need not log in to any of them.
+            let gives_keys =
+                member.is_running() && group.needs_keys_of(member) && group.cut_over_pair().is_none();
+            let leaves = member.is_leaving() || gives_keys;
             return leaves && (self == RemovedServers || work.kinds.contains(&self));
         }
         match self {

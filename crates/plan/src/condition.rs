@@ -57,6 +57,8 @@ pub enum Problem {
     Unresponsive(String),
     #[error("{0}")]
     Set(SetProblem),
+    #[error("is not connected to {0}")]
+    NoOutsideLink(String),
     #[error("copies the data of its primary again and again{0}")]
     ResyncLoop(ResyncCause),
     #[error("is not the primary")]
@@ -167,6 +169,9 @@ impl Group {
         self.declared().try_for_each(|member| {
             let name = &member.name;
             ensure(!member.data.cannot_save, name, Problem::CannotSave)?;
+            if let Some(primary) = &self.replica_of {
+                ensure(!member.has_link(Link::Down), name, Problem::NoOutsideLink(primary.clone()))?;
+            }
             if let Some(problem) = SetProblem::from_role(name, &member.role, only_primary) {
                 return ensure(false, name, Problem::Set(problem));
             }

@@ -30,6 +30,8 @@ pub struct Group {
     pub kind: GroupKind,
     /// The declared nodes in the order of the spec, then servers that are not declared.
     pub members: Vec<Member>,
+    /// The name of the member that `replica-of` names. It is never contacted.
+    pub replica_of: Option<String>,
     /// The name of the group of the sentinels that monitor this deployment.
     pub sentinel_group: Option<String>,
     /// The sentinels that should monitor it.
@@ -111,7 +113,7 @@ pub struct Member {
     pub empty_promotion: Option<&'static str>,
     /// Whether it has `replica-read-only no`, in the spec or on the server.
     pub takes_writes_as_replica: bool,
-    /// Whether the spec has it standalone, but it is a replica that sentinels still monitor.
+    /// Whether it is a replica that sentinels monitor, although the spec has none for it.
     pub has_former_sentinels: bool,
     /// Whether it has the `FAILOVER` command.
     pub has_failover_command: bool,
@@ -411,6 +413,7 @@ impl Group {
             name: name.to_owned(),
             kind: deployment.map_or(GroupKind::Standalone, GroupKind::from_deployment),
             members: Vec::new(),
+            replica_of: deployment.and_then(|deployment| Some(deployment.replica_of.as_ref()?.to_string())),
             sentinel_group: Group::monitor(model, name).map(|(group, _)| group),
             watchers: Vec::new(),
             has_manual_proxy: deployment

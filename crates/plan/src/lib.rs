@@ -19,6 +19,7 @@
 //! | a kind of step; what later steps can expect of it | [`Operation`] in `step.rs`; `simulate.rs` |
 //! | when a step is due, and its risks | its file in `jobs/` |
 //! | when a stopped primary may start | `jobs/crashes.rs`, and templates/scripts/crashes.sh with it |
+//! | `replica-of`, and the cut-over | `jobs/outside_primary.rs` |
 //! | which changes are live, in which stage, and which need a proof | `work/` |
 //! | which old server a node of the spec is | `pairing.rs` |
 //! | what a step waits for; when that is a resync loop | `condition.rs`; `resync.rs` |

@@ -181,6 +181,7 @@ impl LossDetector {
                 Operation::Start => _ = seen.remove(name),
                 Operation::Restart(_)
                 | Operation::Remove
+                | Operation::CutOver { .. }
                 | Operation::Promote
                 | Operation::PromoteWithoutVote
                 | Operation::Replicate { .. }

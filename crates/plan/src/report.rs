@@ -59,6 +59,9 @@ fn describe_operation(operation: &Operation, nodes: &str) -> String {
         }
         Operation::Remove => format!("stop and uninstall {nodes}; the data files stay"),
         Operation::SwitchOver { from, .. } => format!("switch the primary from {from} to {nodes}"),
+        Operation::CutOver { from } => {
+            format!("make {nodes} the primary, once no more writes arrive from {from}")
+        }
         Operation::Announce => format!("tell the sentinels that {nodes} is the primary"),
         Operation::Promote => format!("make {nodes} the primary"),
         Operation::PromoteWithoutVote => {
@@ -182,6 +185,7 @@ pub(crate) fn involved_nodes(steps: &[Step]) -> Vec<&str> {
 fn peer(operation: &Operation) -> Option<&str> {
     match operation {
         Operation::SwitchOver { from: peer, .. }
+        | Operation::CutOver { from: peer }
         | Operation::MoveSlots { from: peer, .. }
         | Operation::ReturnSlots { from: peer, .. }
         | Operation::Replicate { primary: peer }

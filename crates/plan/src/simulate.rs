@@ -98,6 +98,12 @@ impl Group {
             Operation::Remove => self.remove(name),
 
             Operation::SwitchOver { from, is_temporary } => self.switch_over(from, name, *is_temporary),
+            Operation::CutOver { from } => {
+                let siblings: Vec<String> =
+                    self.replicas_of(from).map(|member| member.name.clone()).collect();
+                siblings.iter().for_each(|sibling| self.replicate(sibling, name));
+                self.set_role(name, Role::Primary);
+            }
             Operation::Promote | Operation::PromoteWithoutVote => self.set_role(name, Role::Primary),
             // The manual step asks for the same.
             Operation::Replicate { primary } | Operation::Manual(Blocker::TwoPrimaries(primary)) => {
@@ -130,9 +136,10 @@ impl Group {
 
     fn start(&mut self, name: &str) {
         // `start.sh` makes a new server a replica of the current primary, or else gives it its role in the spec.
-        if let GroupKind::Replicated { initial_primary } = &self.kind
-            && self.member(name).is_some_and(|member| member.is_new)
-        {
+        let is_new = self.member(name).is_some_and(|member| member.is_new);
+        if is_new && let Some(primary) = self.replica_of.clone() {
+            self.replicate(name, &primary);
+        } else if is_new && let GroupKind::Replicated { initial_primary } = &self.kind {
             let primary = self.primary().map_or(initial_primary, |primary| &primary.name).clone();
             if primary != name {
                 self.replicate(name, &primary);

@@ -119,6 +119,10 @@ pub enum Operation {
         from: String,
         is_temporary: bool,
     },
+    /// Like `SwitchOver`, without a login on `from`: waits until its writes have stopped arriving.
+    CutOver {
+        from: String,
+    },
     /// Tells the sentinels that the node is the primary, when they have it as a replica.
     Announce,
     /// Makes a replica the primary without the help of the old one. In a cluster, the other primaries vote on it.
@@ -300,10 +304,15 @@ pub enum Blocker {
     )]
     UnreadPredecessor(String),
     #[error(
-        "this server is standalone in the spec, but sentinels still monitor it, and would make it a replica again: \
-         first apply a spec with the topology `replicated` and without those sentinels"
+        "sentinels that the spec does not have for this server monitor it or its primary, and would undo its promotion. If \
+         they were in this spec, first apply one with the topology `replicated` and without them. Otherwise, stop them"
     )]
     FormerSentinels,
+    #[error(
+        "cannot read the old primary: {0}. Put its admin's password in REDISCLI_AUTH, and the user in `--user`. If it \
+         has another address from here, add `--via`. Or stop its writers, and leave out `--trust`"
+    )]
+    UnreadOutsidePrimary(String),
     #[error(
         "this primary is left out by `--without`, but its replicas are still connected to it, so it may be running: \
          fix the connection to its host. If the host is really down, the replicas notice within `repl-timeout`"
@@ -476,13 +485,14 @@ impl Step {
     /// Whether it restarts or stops a server, changes a primary or its links, or moves data.
     pub fn is_disruptive(&self) -> bool {
         use Operation::{
-            Detach, MoveSlots, Remove, Restart, ReturnSlots, StopSentinels, SwitchOver, SwitchTls,
+            CutOver, Detach, MoveSlots, Remove, Restart, ReturnSlots, StopSentinels, SwitchOver, SwitchTls,
         };
         matches!(
             self.operation,
             Restart(_)
                 | Remove
                 | SwitchOver { .. }
+                | CutOver { .. }
                 | MoveSlots { .. }
                 | ReturnSlots { .. }
                 | Detach

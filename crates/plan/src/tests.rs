@@ -10,6 +10,7 @@ mod dead_primary;
 mod generated;
 mod losses;
 mod nodes;
+mod outside_primary;
 mod returning;
 mod shards;
 mod slot_moves;
@@ -61,6 +62,7 @@ fn replicated() -> Group {
         name: "cache".to_owned(),
         kind: GroupKind::Replicated { initial_primary: "a".to_owned() },
         members: vec![primary("a"), replica("b", "a"), replica("c", "a")],
+        replica_of: None,
         sentinel_group: None,
         watchers: Vec::new(),
         unknown: Vec::new(),

@@ -91,7 +91,6 @@ fn add_first_role(
     deployment: &Deployment,
     node: &Node,
 ) -> Result<(), RenderErrorKind> {
-    let Some(primary) = deployment.initial_primary() else { return Ok(()) };
     let mut text = String::new();
     if deployment.is_monitored() {
         // After a failover, a file with the first role would make the primary drop its data for that of a replica.
@@ -99,14 +98,15 @@ fn add_first_role(
             &mut text,
             "No role: the sentinels make this server a replica, unless it is the primary.",
         );
-    } else if primary.id == node.id {
-        return Ok(());
     } else {
-        let address = [
-            model.host(primary.host).address.value.clone(),
-            deployment.replication_port(primary).to_string(),
-        ];
-        push_comment(&mut text, "The role at the first start. A failover changes it.");
+        let Some(primary) = deployment.initial_upstream(model, node) else { return Ok(()) };
+        let address = [primary.host, primary.port.to_string()];
+        let comment = if deployment.replica_of.is_some() {
+            "Never start the server on this file after the cut-over: it would replace its keys with the old ones."
+        } else {
+            "The role at the first start. A failover changes it."
+        };
+        push_comment(&mut text, comment);
         push_line(&mut text, REPLICAOF, &address).map_err(|cause| unrepresentable(REPLICAOF, None, cause))?;
     }
     block.add(ConfSection::Known(DirectiveGroup::Replication), REPLICAOF, text, Vec::new());

@@ -26,6 +26,9 @@ use super::renderer::{FileLocation, Renderer};
 use super::server_conf::RewriteQuoting;
 use super::{client_binary, handover, scripts};
 
+/// The variable with the `HOST PORT` of a primary outside the spec. Only the first start of a server depends on it.
+pub const REPLICA_OF_VARIABLE: &str = "replica_of";
+
 /// The names of shell variables, and their unquoted values.
 pub type Variables = Vec<(&'static str, String)>;
 
@@ -248,7 +251,11 @@ fn server_variables(
     let any_peer_may_save = peers.iter().any(|peer| {
         AnyNode::new(deployment, peer).config().and_then(|config| config.persists()) != Some(false)
     });
-    vec![
+    let mut variables = Variables::new();
+    if let Some(primary) = &deployment.replica_of {
+        variables.push((REPLICA_OF_VARIABLE, format!("{} {}", primary.host, primary.port)));
+    }
+    variables.extend([
         ("deployment", deployment.name.value.clone()),
         ("data", setting(DIR)),
         ("work", deployment.spec.work_dir(&setting(DIR), node.port)),
@@ -271,7 +278,8 @@ fn server_variables(
         // Versions without `appenddirname` keep the AOF in a single file.
         ("aof_is_one_file", flag(facts(APPENDDIRNAME).is_none())),
         ("kind", kind.to_owned()),
-    ]
+    ]);
+    variables
 }
 
 fn sentinel_variables(renderer: &Renderer<'_>, set: &Deployment, sentinel: &Node) -> Variables {

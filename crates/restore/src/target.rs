@@ -272,6 +272,9 @@ fn find_primaries(group: &Group) -> Result<(Vec<&Member>, Routing), String> {
     let primaries: Vec<&Member> = group.running().filter(|member| member.is_primary()).collect();
     let unresponsive_server =
         || group.check(&[Condition::AllRespond], &[]).err().map(|unmet| unmet.to_string());
+    if let Some(primary) = &group.replica_of {
+        return Err(format!("it replicates from {primary}: remove `replica-of`, and run `apply` first"));
+    }
     match group.kind {
         GroupKind::Cluster(_) => {
             let primaries: Vec<&Member> =

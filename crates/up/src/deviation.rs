@@ -40,6 +40,8 @@ pub enum Deviation {
     NoBackups { deployment: String },
     #[error("{deployment} runs without its proxy. To try it, install `haproxy` (Linux only)")]
     NoProxy { deployment: String },
+    #[error("{deployment} takes writes here, and does not replicate from the primary in `replica-of`")]
+    NoOutsidePrimary { deployment: String },
     #[error("{deployment} has extra users here that are not in the spec: {}", .users.join(", "))]
     AddedUsers { deployment: String, users: Vec<String> },
     #[error(
@@ -96,6 +98,9 @@ fn add_deviations(declared: &Deployment, local: &Deployment, found: &mut Vec<Dev
     }
     if declared.backup.is_some() {
         found.push(Deviation::NoBackups { deployment: deployment() });
+    }
+    if declared.replica_of.is_some() {
+        found.push(Deviation::NoOutsidePrimary { deployment: deployment() });
     }
 
     let is_declared = |name: &String| declared.users.iter().any(|user| user.name.value == *name);

@@ -370,6 +370,8 @@ impl Rewriter<'_> {
     fn rewrite_group(&mut self, group: &mut RawTable, node: &AnyNode<'_>, binaries: &Binaries) {
         // These servers must never write to the repository of the real ones, or expire what is in it.
         group.entries.remove("backup");
+        // Nor may they copy the data of a real server.
+        group.entries.remove("replica-of");
 
         let span = node.group_name().span;
         let wanted = node.target().release();

@@ -334,7 +334,7 @@ fn try_run(spec: &LoadedSpec, job: &Job<'_>, output: &mut Output) -> anyhow::Res
         Exit::Clean
     } else {
         let secrets = spec.secrets(output)?;
-        let access = access(&job.hosts.access, spec, &selected, &secrets)?;
+        let access = access(&job.hosts.access, spec, &selected, &job.hosts.trust, &secrets)?;
         let reach = Reach { hosts: job.hosts, access, takes_lock: job.takes_lock() };
         with_fleet(spec, &selected, &rendered, reach, output, |fleet, invocation, output| {
             run_on_fleet(fleet, spec, &skipped, job, invocation, output)

@@ -218,7 +218,7 @@ fn restore_keys(
         Err(exit) => return Ok(exit),
     };
     let secrets = spec.secrets(output)?;
-    let mut access = access(&args.hosts.access, spec, &selected, &secrets)?;
+    let mut access = access(&args.hosts.access, spec, &selected, &[], &secrets)?;
     if matches!(source, Source::Servers(_)) {
         // The login from the command line is for the source servers, not for the deployment.
         access.login = None;

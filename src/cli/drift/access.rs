@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_files::{LocalSecrets, read_cli_file, read_unconfined};
 use cachewright_live::shell::UserShell;
-use cachewright_live::{FleetAccess, Kubectl, LoginOverride, Timeouts, TlsSettings};
+use cachewright_live::{Address, FleetAccess, Kubectl, LoginOverride, Timeouts, TlsSettings};
 use cachewright_model::AnyNode;
 use cachewright_servers::secret::Secret;
 use cachewright_up::LocalFleet;
@@ -39,11 +39,13 @@ impl ConnectionArgs {
     }
 }
 
-/// Builds the credentials, TLS settings, address overrides and timeouts for connecting to `nodes`.
+/// Builds the credentials, TLS settings, address overrides and timeouts for connecting to `nodes`, and to the `trusted`
+/// servers outside the spec.
 pub(in crate::cli) fn access<'s>(
     args: &ConnectionArgs,
     spec: &LoadedSpec,
     nodes: &[AnyNode<'_>],
+    trusted: &[Address],
     secrets: &'s LocalSecrets,
 ) -> anyhow::Result<FleetAccess<'s>> {
     let password = password_from_env();
@@ -72,7 +74,7 @@ pub(in crate::cli) fn access<'s>(
             local_secrets_dir: spec.local.as_ref().map(LocalFleet::secrets_dir),
             variables_in_secrets_file: secrets.variables_only_in_file(),
         },
-        address_overrides: via::address_overrides(&args.via, &spec.model)?,
+        address_overrides: via::address_overrides(&args.via, &spec.model, trusted)?,
         ssh,
         kubectl: spec.model.namespace.as_ref().and_then(|namespace| Kubectl::find(namespace)),
         // All passwords of the servers of `up` are on this machine, including the admin's.

@@ -171,7 +171,7 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
         selected = nodes_at_urls(model, &selected, &args.url, &mut connection)?;
     }
     let secrets = spec.secrets(output)?;
-    let access = access::access(&connection, spec, &selected, &secrets)?;
+    let access = access::access(&connection, spec, &selected, &[], &secrets)?;
     let baseline = baseline::read(args, output)?;
 
     let queried_at = unix_time();

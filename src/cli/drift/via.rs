@@ -23,8 +23,13 @@ struct AddressOverride {
     actual: Address,
 }
 
-/// Maps a node's address in the spec to the address to connect to instead. Fails if an override matches no node.
-pub(super) fn address_overrides(args: &[Via], model: &Model) -> anyhow::Result<BTreeMap<String, Address>> {
+/// Maps a node's address in the spec to the address to connect to instead. Fails if an override matches no node,
+/// and none of the `trusted` servers.
+pub(super) fn address_overrides(
+    args: &[Via],
+    model: &Model,
+    trusted: &[Address],
+) -> anyhow::Result<BTreeMap<String, Address>> {
     let mut overrides = Vec::new();
     for arg in args {
         match arg {
@@ -37,8 +42,8 @@ pub(super) fn address_overrides(args: &[Via], model: &Model) -> anyhow::Result<B
         }
     }
 
-    let known: Vec<String> =
-        AnyNode::all(model).map(|node| declared_address(model, &node).to_string()).collect();
+    let nodes = AnyNode::all(model).map(|node| declared_address(model, &node).to_string());
+    let known: Vec<String> = nodes.chain(trusted.iter().map(Address::to_string)).collect();
     let mut addresses = BTreeMap::new();
     let mut errors = Vec::new();
     for AddressOverride { location, declared, actual } in overrides {

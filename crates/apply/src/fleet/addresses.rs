@@ -16,8 +16,13 @@ pub(crate) fn replication_address(
     name: &str,
 ) -> Result<(String, String), StepError> {
     let not_connected = || StepError::NotConnected(name.to_owned());
-    let server = fleet.observed(&group.name, name).ok_or_else(not_connected)?;
     let deployment = fleet.deployment(&group.name).ok_or_else(not_connected)?;
+    if let Some(outside) = &deployment.replica_of
+        && group.replica_of.as_deref() == Some(name)
+    {
+        return Ok((outside.host.clone(), outside.port.to_string()));
+    }
+    let server = fleet.observed(&group.name, name).ok_or_else(not_connected)?;
     let port = match server.node {
         // Until a move to TLS has switched the server, its peers use its old port.
         Some(node) => match server.listeners().and_then(Listeners::replication_port) {
@@ -34,7 +39,8 @@ pub(crate) fn replication_address(
 
 /// The [`replication_address`] of a group's current primary.
 pub(crate) fn primary_address(fleet: &Fleet<'_>, group: &Group) -> Option<(String, String)> {
-    replication_address(fleet, group, &group.primary()?.name).ok()
+    let name = group.replica_of.as_ref().or_else(|| Some(&group.primary()?.name))?;
+    replication_address(fleet, group, name).ok()
 }
 
 /// The IP address, port and bus port of a cluster node. `CLUSTER MEET` accepts no host name.

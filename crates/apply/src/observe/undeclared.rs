@@ -10,7 +10,7 @@ use cachewright_model::{AnyNode, peers};
 use cachewright_plan::{ObservedNode, UnitState};
 
 use super::leftovers::{find_leftovers, note_shared_data_dirs};
-use super::probe::probe;
+use super::probe::{is_monitored, probe};
 use crate::Error;
 use crate::fleet::Fleet;
 use crate::fleet::leftover::Leftover;
@@ -39,8 +39,9 @@ pub(super) fn observe_undeclared(
             .filter(|node| !node.host.is_empty())
             .map(ClusterNode::address);
         let in_cluster = server.server().is_some_and(|state| state.observed.cluster.is_some());
-        let is_replicated = server.node.is_some_and(|node| !node.deployment.is_standalone());
-        let upstream = if is_replicated && !in_cluster { server.upstream() } else { None };
+        // The primary in `replica-of` is never contacted.
+        let may_be_primary = server.node.is_some_and(|node| node.deployment.replica_of.is_none());
+        let upstream = if may_be_primary && !in_cluster { server.upstream() } else { None };
         // The loopback address of a server is on its host, not on ours.
         let entry = |address: peers::Address| {
             ((server.group.clone(), server.endpoint.seen_from_outside(address.clone())), (index, address))
@@ -83,17 +84,30 @@ pub(super) fn observe_undeclared(
         }
         let reporter = &fleet.observed[mention.0].endpoint;
         let was_removed = fleet.former_leftovers.values().any(|former| former.is_at(reporter, &address));
+        let name = address.to_string();
         let peers::Address { host, port } = address;
-        let server =
-            ObservedNode::undeclared(fleet.model, group, format!("{host}:{port}"), &host, vec![port]);
+        let server = ObservedNode::undeclared(fleet.model, group, name.clone(), &host, vec![port]);
         if was_removed {
             // The others may not have noticed yet that it has stopped. They must still forget it.
             fleet.observed.push(server);
         } else if fleet.trusted.contains(&host, port) || pod_tunnel(fleet, &server).is_some() {
-            observe_trusted(fleet, server).map_err(|error| Error::unreachable(&host, &error))?;
+            observe_trusted(fleet, server, &mention.1).map_err(|error| Error::unreachable(&host, &error))?;
         }
+        note_other_sentinels(fleet, mention.0, &name);
     }
     Ok(())
+}
+
+/// Notes whether sentinels outside the spec monitor the replica with this index in `Fleet::observed`, or its primary.
+fn note_other_sentinels(fleet: &mut Fleet<'_>, replica: usize, primary: &str) {
+    let server = &fleet.observed[replica];
+    if server.node.is_some_and(|node| node.deployment.is_monitored() || node.deployment.in_cluster()) {
+        return;
+    }
+    let has_sentinels = [&server.name, primary].into_iter().any(|name| {
+        fleet.options(&server.group, name).is_ok_and(|options| is_monitored(options, probe(fleet).timeouts))
+    });
+    fleet.observed[replica].has_former_sentinels |= has_sentinels;
 }
 
 /// The way to a server outside the spec, if it is a pod that has the labels of its deployment, as in a removed shard.
@@ -130,9 +144,17 @@ fn certified_name(fleet: &Fleet<'_>, server: &ObservedNode<'_>, peer: &AnyNode<'
     announced.unwrap_or_else(|| server.host.clone())
 }
 
-/// Reads a server outside the spec that we may log in to, and adds it to the observation.
-fn observe_trusted<'a>(fleet: &mut Fleet<'a>, server: ObservedNode<'a>) -> Result<(), HostError> {
-    let server = read_undeclared(fleet, server, None)?;
+/// Reads a server outside the spec that we may log in to, and adds it to the observation. `reported` is its address as
+/// one of our servers has it.
+fn observe_trusted<'a>(
+    fleet: &mut Fleet<'a>,
+    server: ObservedNode<'a>,
+    reported: &peers::Address,
+) -> Result<(), HostError> {
+    // It may listen only on the loopback address of its host, as Debian's package does.
+    let has_tunnel = matches!(fleet.hosts.get(&server.host), Some(Some(_)));
+    let loopback = (has_tunnel && reported.is_loopback()).then_some(reported);
+    let server = read_undeclared(fleet, server, None, loopback)?;
     // It may be another name of a server that we have. As a member, it would be a second primary.
     if fleet.observed.iter().any(|known| known.group == server.group && known.is_same_process(&server)) {
         fleet.connections.remove(&(server.group, server.name));
@@ -194,7 +216,7 @@ fn observe_leftover(
     fleet.former_leftovers.insert(key.clone(), server.endpoint.clone());
     fleet.leftovers.insert(key, (host, unit));
     if state == UnitState::Active {
-        server = read_undeclared(fleet, server, Some(leftover))?;
+        server = read_undeclared(fleet, server, Some(leftover), None)?;
     }
     fleet.observed.push(server);
     Ok(())
@@ -209,6 +231,7 @@ fn read_undeclared<'a>(
     fleet: &mut Fleet<'a>,
     mut server: ObservedNode<'a>,
     leftover: Option<&Leftover>,
+    loopback: Option<&peers::Address>,
 ) -> Result<ObservedNode<'a>, HostError> {
     let peers = fleet
         .nodes
@@ -265,7 +288,14 @@ fn read_undeclared<'a>(
             ways.push(ConnectOptions { tls: tls.clone(), ..way.at(&server.host, port) });
         }
     }
-    let host = fleet.hosts.get(&server.host).and_then(Option::as_deref);
+    let mut host = fleet.hosts.get(&server.host).and_then(Option::as_deref);
+    if let Some(via) = fleet.access.address_overrides.get(&server.name) {
+        // An address from `--via` is meant for this machine.
+        host = None;
+        ways.iter_mut().for_each(|way| way.address = via.clone());
+    } else if let Some(loopback) = loopback {
+        ways.iter_mut().for_each(|way| way.address = loopback.clone().into());
+    }
     let (state, options) = probe(fleet).read(&peer.node, &ways, host)?;
     for (heir, _) in peers {
         // With an error, the server is unknown, and its status says so.

@@ -313,8 +313,11 @@ impl<'r, B: Backend> Run<'r, B> {
     }
 
     fn attempts_left(&self, step: &Step) -> usize {
-        // Clients notice every restart and switchover, so these are never repeated.
-        let is_noticed = matches!(step.operation, Operation::Restart(_) | Operation::SwitchOver { .. });
+        // Clients notice every restart and change of the primary, so these are never repeated.
+        let is_noticed = matches!(
+            step.operation,
+            Operation::Restart(_) | Operation::SwitchOver { .. } | Operation::CutOver { .. }
+        );
         let allowed = if is_noticed { 1 } else { MAX_ATTEMPTS };
         (allowed + count_same(&self.postponed, step)).saturating_sub(count_same(&self.attempted, step))
     }

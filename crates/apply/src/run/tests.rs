@@ -149,6 +149,7 @@ impl<'s> Script<'s> {
             name: GROUP.to_owned(),
             kind: GroupKind::Cluster(Vec::new()),
             members: ["a1", "a2", "b1", "b2"].map(healthy).into(),
+            replica_of: None,
             sentinel_group: None,
             watchers: Vec::new(),
             unknown: Vec::new(),

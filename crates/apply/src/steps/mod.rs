@@ -9,6 +9,7 @@ mod announce;
 pub(crate) mod backup_timer;
 mod cluster;
 mod configure;
+mod cut_over;
 pub(crate) mod election;
 pub(crate) mod gossip;
 mod hello;
@@ -37,6 +38,7 @@ use self::announce::{announce, monitor_primary};
 use self::backup_timer::{schedule_backups, stop_backups};
 use self::cluster::{assign_slots, forget, leave_shard, meet};
 use self::configure::configure;
+use self::cut_over::cut_over;
 use self::install::install;
 use self::migration::{end_migration, verify};
 use self::old_units::{remove, retire};
@@ -127,6 +129,7 @@ fn execute_on(
         Operation::SwitchOver { from, is_temporary } => {
             switch_over(fleet, group, from, name, *is_temporary).map(|notice| notice.report(group, console))
         }
+        Operation::CutOver { from } => cut_over(fleet, group, from, name),
         Operation::Announce => announce(fleet, group, name).map(|notice| notice.report(group, console)),
         Operation::Promote if group.is_cluster() => elect(fleet, group, name),
         Operation::PromoteWithoutVote => promote_without_vote(fleet, group, name),

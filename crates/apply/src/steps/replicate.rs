@@ -32,7 +32,7 @@ pub(super) fn replicate(
     let (host, port) = replication_address(fleet, group, primary)?;
     // In this order: a failover after the check makes Sentinel close the connection.
     let mut client = fleet.client(&group.name, name)?;
-    if !fleet.connect(&group.name, primary)?.replication()?.is_primary() {
+    if group.replica_of.is_none() && !fleet.connect(&group.name, primary)?.replication()?.is_primary() {
         return Err(StepError::Outdated(format!("{primary} is no longer the primary")));
     }
     send_and_save_on(fleet, &mut client, &group.name, name, vec![words(&["REPLICAOF", &host, &port])])

@@ -6,8 +6,8 @@
 //! the message.
 //!
 //! Sentinels learn of the new primary from a *hello* message (`hello.rs`), and a group's `watchers` are the sentinels
-//! that monitor it. There are three kinds of handover: `hand_over` with `FAILOVER`, `demote_and_promote` for Redis
-//! 6.0, and `hand_over_shard` in a cluster.
+//! that monitor it. There are four kinds of handover: `hand_over` with `FAILOVER`, `demote_and_promote` for Redis
+//! 6.0, `take_over` from someone else's server, and `hand_over_shard` in a cluster.
 
 use std::time::{Duration, Instant};
 
@@ -25,7 +25,7 @@ use crate::fleet::Fleet;
 use crate::fleet::addresses::{node_id, replication_address};
 use crate::fleet::command::{Words, words};
 use crate::fleet::disconnect::{
-    KILL_SUBSCRIBERS, disconnect_clients, handover_limit, kill_clients, prepare_to_close,
+    KILL_SUBSCRIBERS, disconnect_clients, handover_limit, kill_clients, pause_writes, prepare_to_close,
 };
 use crate::fleet::error::StepError;
 use crate::fleet::poll::{offset, poll};
@@ -112,6 +112,9 @@ fn switch_roles(fleet: &Fleet<'_>, group: &Group, from: &str, to: &str) -> Resul
         // Dropped in here, before a pending Ctrl-C ends the process.
         let _raised_down_after = raised_down_after;
         match group.member(to).and_then(|to| to.listed_address.as_ref()) {
+            _ if group.is_outside(from) && has_failover_command(group, from) => {
+                take_over(fleet, group, old, (to, &mut new))?;
+            }
             Some(address) if has_failover_command(group, from) => {
                 while_serving_stale_data(fleet, group, to, || {
                     hand_over(fleet, group, (from, old), (to, address), hello.as_ref())
@@ -225,6 +228,33 @@ fn hand_over(
         let _ = target.pipeline(kill_clients());
     }
     Err(refusal.map_or_else(|| StepError::SwitchoverAborted(to.to_owned()), StepError::from))
+}
+
+/// Switches roles with a primary outside the spec. `FAILOVER` would need it to reach the replica and log in there,
+/// which it rarely can. If this is interrupted, the pause ends by itself, or the next run finishes the swap.
+fn take_over(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    old: &mut RedisClient,
+    (to, new): (&str, &mut RedisClient),
+) -> Result<(), StepError> {
+    let (host, port) = replication_address(fleet, group, to)?;
+    let mut resume = Vec::new();
+    if pause_writes(fleet, group, old)? {
+        resume.push(words(&["CLIENT", "UNPAUSE"]));
+    }
+    if !keeps_up(old, new)? {
+        old.pipeline(resume)?;
+        return Err(StepError::SwitchoverAborted(to.to_owned()));
+    }
+    // As a replica, it refuses all writes, even if it never connects.
+    old.pipeline([vec![words(&["REPLICAOF", &host, &port])], resume].concat())?;
+    // The pause may have ended early. Only now is the offset of the old primary final.
+    if !keeps_up(old, new)? {
+        old.command(&["REPLICAOF", "NO", "ONE"])?;
+        return Err(StepError::SwitchoverAborted(to.to_owned()));
+    }
+    Ok(new.command(&["REPLICAOF", "NO", "ONE"]).map(drop)?)
 }
 
 /// Undoes a handover, again without losing a write. Returns whether `from` is the primary again.

@@ -14,6 +14,7 @@ use cachewright_servers::names::REPLICA_PRIORITY;
 
 use self::certificate::HostCertificates;
 pub use self::group::monitor::monitor_commands;
+pub use self::group::roles::OUTSIDE_LINK_ADVICE;
 pub use self::server::{check_working_dir, compare_version, expect_options_of_units, hidden_settings};
 use crate::{Change, ChangeClass, SecretCache, Subject, managed};
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use cachewright_model::peers::Address;
 use cachewright_model::{AnyNode, Deployment, Model, NoSecrets, NodeKind, ServerConfig, Slots};
 use cachewright_servers::catalog::Version;
 
@@ -54,8 +55,9 @@ impl<'m> Healthy<'m> {
     }
 
     fn replicas(&self, primary: usize) -> impl Iterator<Item = Instance> {
-        let indexes = (0..self.primaries.len())
-            .filter(move |&index| index != primary && self.primaries[index] == primary);
+        let indexes = (0..self.primaries.len()).filter(move |&index| {
+            index != primary && self.primaries[index] == primary && self.deployment.replica_of.is_none()
+        });
         indexes.map(|index| self.instance(index))
     }
 
@@ -97,8 +99,10 @@ impl<'m> Healthy<'m> {
 
     fn replication(&self, index: usize) -> Replication {
         let primary = self.primaries[index];
-        let Instance { host, port, .. } = self.instance(primary);
-        let upstream = Upstream { host, port, is_up: true, is_syncing: false, down_seconds: None };
+        let mut upstream = self.deployment.replica_of.clone();
+        if upstream.is_none() && primary != index {
+            upstream = Some(self.instance(primary).address());
+        }
         let replicas = self.replicas(index).map(|Instance { host, port, .. }| ListedReplica {
             host,
             port,
@@ -107,7 +111,13 @@ impl<'m> Healthy<'m> {
             lag_seconds: Some(0),
         });
         Replication {
-            upstream: (primary != index).then_some(upstream),
+            upstream: upstream.map(|Address { host, port }| Upstream {
+                host,
+                port,
+                is_up: true,
+                is_syncing: false,
+                down_seconds: None,
+            }),
             replicas: replicas.collect(),
             history: vec![self.node(primary).name()],
             offset: None,

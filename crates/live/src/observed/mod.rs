@@ -20,6 +20,8 @@ use std::str::FromStr;
 
 use cachewright_servers::catalog::module;
 
+use cachewright_model::peers::Address;
+
 pub use self::cluster::{ClusterHealth, ClusterNode, ClusterNodes, ClusterView, OpenSlot};
 pub use self::counters::{CommandStats, Counters, SlabClass};
 pub use self::health::{PlacedServer, Placement, SetProblem};
@@ -123,6 +125,11 @@ impl Observed {
 
     pub fn has_keys(&self) -> bool {
         !self.counters.databases.is_empty() || self.counters.integer("curr_items") > Some(0)
+    }
+
+    /// Whether it is a replica of the server at this address, in any spelling.
+    pub fn replicates_from(&self, primary: &Address) -> bool {
+        self.upstream().is_some_and(|upstream| upstream.address().canonical() == primary.canonical())
     }
 
     /// Whether it is a replica that has started moments ago, and has had no link yet.

@@ -76,7 +76,7 @@ fn managed_by_server(name: &Spanned<String>) -> Diagnostic {
         name.span,
         format!("`{}` cannot be set by hand", name.value),
     )
-    .help("set the initial roles with `initial-primary` and `replicas`")
+    .help("set the initial roles with `initial-primary` and `replicas`, or name a primary outside the spec in `replica-of`")
     .note("servers change it at every failover; a fixed value would demote a promoted primary")
 }
 

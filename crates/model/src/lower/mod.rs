@@ -27,6 +27,7 @@ mod proxy;
 mod read_lines;
 mod redis;
 mod references;
+mod replica_of;
 mod reported;
 mod resolve;
 mod sentinel_example;

@@ -18,7 +18,7 @@ use super::nodes::{BareNode, bare_nodes, declared_data_dir, report_no_hosts, rep
 use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
-use super::{Lowering, backup, derived, managed, modules, sentinel_example};
+use super::{Lowering, backup, derived, managed, modules, replica_of, sentinel_example};
 use crate::settings::{SettingValue, Settings};
 use crate::spec::{
     ConfigTable, CredentialsSpec, DeploymentSpec, HostEntry, ObserverSpec, Platform, Replicas, TopologyKind,
@@ -183,6 +183,7 @@ fn deployment(
         invalid_settings: invalid,
         ..Deployment::new(NodeKind::Server, name.clone(), target, version.span)
     };
+    deployment.replica_of = replica_of::lower(lowering, &deployment);
     if let Some((service, version)) = platform.service().zip(offered) {
         let family = lowering.facts.family(service, &version.family);
         let parameters = managed::declared_parameters(&deployment, lowering.diagnostics);

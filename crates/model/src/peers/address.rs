@@ -1,6 +1,7 @@
 //! The host and port by which one server refers to another. Host names are compared as text, and never looked up in
 //! DNS.
 
+use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 
 use crate::is_loopback;
@@ -35,6 +36,14 @@ impl Address {
             None => self.host.trim_end_matches('.').to_ascii_lowercase(),
         };
         Address { host, port: self.port }
+    }
+}
+
+/// `HOST:PORT`, with brackets around an IPv6 address.
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Address { host, port } = self;
+        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
     }
 }
 

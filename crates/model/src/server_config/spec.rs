@@ -101,14 +101,9 @@ impl NodeReader<'_> {
 
     /// Adds `replicaof` for a node that starts as a replica. Cluster nodes have no such line.
     fn add_primary(&mut self, deployment: &Deployment, node: &Node) {
-        let Some(index) = deployment.nodes.iter().position(|other| other.id == node.id) else { return };
-        let (primary_index, shard) = deployment.topology.primary_and_shard(index);
-        if shard.is_none()
-            && primary_index != index
-            && let Some(primary) = deployment.nodes.get(primary_index)
-        {
+        if let Some(primary) = deployment.initial_upstream(self.model, node) {
             let key = SettingKey::setting(&self.config.target, REPLICAOF);
-            self.add_from_topology(key, &self.address(deployment, primary), node.span);
+            self.add_from_topology(key, &[primary.host, primary.port.to_string()], node.span);
         }
     }
 

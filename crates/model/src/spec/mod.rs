@@ -50,7 +50,7 @@ pub use self::records::{
 };
 pub(crate) use self::records::{
     Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,
-    LoadedModules, ObserverSpec, PinRole, Scores, ServiceSpec, ValueEncoding,
+    LoadedModules, ObserverSpec, PinRole, ReplicaOfSpec, Scores, ServiceSpec, ValueEncoding,
 };
 pub(crate) use self::scalars::{ByteSize, CLOSED_PORT_HELP, OneOrMany, literal_secret_error};
 pub use self::scalars::{Date, HostPort, Port, SecretRef, SecretTable, UserPassword, is_reserved_variable};

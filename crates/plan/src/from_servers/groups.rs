@@ -13,7 +13,7 @@ use cachewright_live::{
     ClusterNode, ClusterNodes, Instance, Link, ListedReplica, Monitored, NodeState, Observed, ObservedSet,
     Role,
 };
-use cachewright_model::peers::Endpoint;
+use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::{AnyNode, Model, Monitor, ReadConfig, SLOT_COUNT, ServerConfig, Topology};
 use cachewright_render::NodeLayout;
 use cachewright_servers::names::CLIENT_RECONFIG_SCRIPT;
@@ -105,7 +105,14 @@ fn build_group(model: &Model, all: &[ObservedNode<'_>], name: &str) -> Group {
     let mut group = Group::new(model, name);
     let observed = Servers::in_group(all, name);
     // Primaries that replicas name, but that were not observed. They become members, so that roles can refer to them.
-    let upstreams = observed.unknown_upstreams(model, &group);
+    let outside_primary = model.deployment(name).and_then(|deployment| deployment.replica_of.as_ref());
+    let upstreams = match outside_primary {
+        Some(Address { host, port }) => {
+            let member = Address::new(host, *port).to_string();
+            vec![ObservedNode::undeclared(model, name.to_owned(), member, host, vec![*port])]
+        }
+        None => observed.unknown_upstreams(model, &group),
+    };
     let servers = Servers::new(observed.nodes.iter().copied().chain(&upstreams).collect());
     group.members = observed.nodes.iter().map(|server| servers.member(model, server)).collect();
     group.members.extend(upstreams.iter().map(untrusted_member));
@@ -241,14 +248,21 @@ impl<'a, 'm> Servers<'a, 'm> {
             && server.node.and_then(|node| NodeLayout::new(model, &node).working_file()).as_deref() == server.config_file()
             && saved != upstream;
         // Use the role that the server has reported. Without one, its upstream decides.
-        member.role = match (self.set.role(&server.name), upstream) {
+        member.role = match (self.set.role(&server.name), &upstream) {
             (Some(role), _) => role,
             (None, Some(address)) => {
-                let primary = self.set.at(&server.endpoint, &address).map(|primary| primary.name.clone());
+                let primary = self.set.at(&server.endpoint, address).map(|primary| primary.name.clone());
                 Role::Replica { primary, link: Link::Down }
             }
             (None, None) => Role::Primary,
         };
+        // The spec has this address as the servers dial it, which may be on their own loopback interface.
+        if let Some(outside) = server.node.and_then(|node| node.deployment.replica_of.as_ref())
+            && let Role::Replica { primary, .. } = &mut member.role
+            && upstream.is_some_and(|upstream| upstream.canonical() == outside.canonical())
+        {
+            *primary = Some(outside.to_string());
+        }
         member.listed_address = self.set.listing(&server.name).map(ListedReplica::address);
     }
 

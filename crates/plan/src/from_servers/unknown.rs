@@ -17,7 +17,7 @@ impl<'m> Servers<'_, 'm> {
     /// can name them.
     pub(super) fn unknown_upstreams(&self, model: &Model, group: &Group) -> Vec<ObservedNode<'m>> {
         let mut found: Vec<ObservedNode<'m>> = Vec::new();
-        if !matches!(group.kind, GroupKind::Replicated { .. }) {
+        if !matches!(group.kind, GroupKind::Standalone | GroupKind::Replicated { .. }) {
             return found;
         }
         for replica in &self.nodes {
@@ -107,7 +107,9 @@ pub(super) fn untrusted_member(server: &ObservedNode<'_>) -> Member {
 /// Adds the addresses of the members that were not contacted, and sorts all.
 pub(super) fn with_untrusted_members(mut addresses: Vec<Address>, group: &Group) -> Vec<Address> {
     for member in &group.members {
-        if let Status::Untrusted(address) = &member.status {
+        if let Status::Untrusted(address) = &member.status
+            && group.replica_of.as_ref() != Some(&member.name)
+        {
             addresses.push(address.clone());
         }
     }

@@ -76,7 +76,7 @@ impl Group {
             }
             _ => false,
         };
-        member.is_running() && !member.is_primary() && has_lost_primary
+        member.is_running() && !member.is_primary() && has_lost_primary && self.replica_of.is_none()
     }
 
     /// An election needs the votes of most primaries that have slots (`clusterHandleSlaveFailover` in cluster.c).

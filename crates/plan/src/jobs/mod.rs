@@ -7,6 +7,7 @@ pub(crate) mod crashes;
 mod dead_primary;
 pub(crate) mod migration;
 pub(crate) mod nodes;
+mod outside_primary;
 mod refusals;
 mod replication;
 mod restart;

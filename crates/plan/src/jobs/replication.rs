@@ -59,6 +59,11 @@ impl Planner<'_> {
     ///
     /// It resolves a second primary, corrects the sentinels, points stray replicas to the primary, and saves the roles.
     pub(crate) fn repair_roles(&mut self) -> Result<(), Unpredictable> {
+        if let Some(primary) = self.group().replica_of.clone() {
+            self.follow_outside_primary(&primary);
+            return Ok(());
+        }
+        self.cut_over()?;
         match self.group().kind {
             GroupKind::Replicated { .. } => {}
             GroupKind::Standalone => return self.end_replication(),
@@ -100,13 +105,13 @@ impl Planner<'_> {
         if !matches!(self.goal, Goal::Everything | Goal::Topology) {
             return Ok(());
         }
+        self.finish_swap()?;
         let replicas = self.names(|member| {
             member.is_selected && member.is_declared && member.is_running() && !member.is_primary()
         });
         for name in replicas {
             // A switchover for an earlier replica may have changed its primary.
             let primary = self.group().member(&name).and_then(|replica| self.group().primary_of(replica));
-            // Someone is filling it from a server outside the deployment, and only they know when that is done.
             let Some(primary) = primary.cloned() else {
                 return Err(self.block(&name, Blocker::UnexpectedReplica));
             };
@@ -139,10 +144,10 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// For a replicated deployment without a running primary: promotes a replica if that is safe, or else waits or blocks.
-    fn find_primary(&mut self) -> Result<(), Unpredictable> {
+    /// A switchover without `FAILOVER` first makes the two servers replicas of each other. Finishes one that was
+    /// interrupted there.
+    fn finish_swap(&mut self) -> Result<(), Unpredictable> {
         let group = self.group();
-        // A switchover on Redis 6.0 first makes the two servers replicas of each other.
         let candidates: Vec<&Member> =
             group.running().filter(|member| group.replicates_from_own_replica(member)).collect();
         // Without both offsets, promoting either one may drop the writes of the other.
@@ -150,10 +155,18 @@ impl Planner<'_> {
             let name = unknown.name.clone();
             return Err(self.block(&name, Blocker::UnknownOffset));
         }
-        // The higher offset has all writes.
-        let newest = candidates.into_iter().max_by_key(|member| member.data.offset);
-        let newest = newest.or_else(|| group.announced_replica());
-        if let Some(name) = newest.map(|member| member.name.clone()) {
+        // The higher offset has all writes. If they are equal, the server that stays wins.
+        let newest = candidates.into_iter().max_by_key(|member| (member.data.offset, member.is_declared));
+        let Some(name) = newest.map(|member| member.name.clone()) else { return Ok(()) };
+        self.add([name], Operation::Promote).until(&[Condition::Primary]);
+        Err(Unpredictable)
+    }
+
+    /// For a replicated deployment without a running primary: promotes a replica if that is safe, or else waits or blocks.
+    fn find_primary(&mut self) -> Result<(), Unpredictable> {
+        self.finish_swap()?;
+        let group = self.group();
+        if let Some(name) = group.announced_replica().map(|member| member.name.clone()) {
             self.add([name], Operation::Promote).until(&[Condition::Primary]);
             return Err(Unpredictable);
         }
@@ -231,7 +244,10 @@ impl Planner<'_> {
         let Some(primary) = self.group().primary().filter(|primary| !primary.is_declared).cloned() else {
             return;
         };
-        let mut successor = self.successor(&primary.name);
+        let mut successor = match self.group().cut_over_pair() {
+            Some((replica, _)) => Some(replica.name.clone()),
+            None => self.successor(&primary.name),
+        };
         // If Sentinel may promote no replica, the spec still names one server as the primary.
         if successor.is_none()
             && let GroupKind::Replicated { initial_primary } = &self.group().kind

@@ -41,6 +41,10 @@ pub enum TargetError {
         "neither a primary nor a replica responds: see `cachewright explain apply#if-the-primary-is-down`"
     )]
     NoPrimary,
+    #[error(
+        "the deployment replicates from {0}. To take over from it, remove `replica-of` from the spec, and run `apply`"
+    )]
+    OutsidePrimary(String),
     #[error("the deployment has no node `{0}`; its nodes are {1}")]
     Unknown(String, String),
     #[error("`{0}` has `replica-priority 0`, so Sentinel never promotes it")]
@@ -99,6 +103,9 @@ impl Group {
 
     /// The name of the node that `failover` makes a primary. `requested` is the value of `--to`.
     pub fn failover_target(&self, requested: Option<&str>) -> Result<String, TargetError> {
+        if let Some(primary) = &self.replica_of {
+            return Err(TargetError::OutsidePrimary(primary.clone()));
+        }
         let Some(name) = requested else { return self.default_failover_target() };
         let Some(member) = self.declared().find(|member| member.name == self.strip_group_name(name)) else {
             return Err(TargetError::Unknown(name.to_owned(), join_names(self.declared())));

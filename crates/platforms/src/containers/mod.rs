@@ -18,6 +18,7 @@ use serde::Serialize;
 pub(crate) use self::exporter::{exporter_login, exporter_port};
 pub(crate) use self::limits::check;
 use self::workloads::ScriptFile;
+pub use self::workloads::checksum;
 pub(crate) use self::workloads::{Workload, file_key, has_own_service, tls_files, workloads};
 use crate::backend::nodes;
 use crate::backup;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_model::sizing::footprint::{ContainerMemory, container_memory};
 use cachewright_model::spec::{SecretRef, Survives};
 use cachewright_model::{AnyNode, Deployment, HostId, Model, NodeId, NodeKind, ReadConfig, Topology};
+use cachewright_render::start_script::REPLICA_OF_VARIABLE;
 use cachewright_render::{
     Artifact, certificate_dirs, meet_address, memcached, required_files, scripts, sha256_hex,
 };
@@ -243,10 +244,14 @@ pub(crate) fn file_key(path: &str) -> String {
     path.trim_start_matches('/').replace(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c), "-")
 }
 
-/// A checksum of files without their comments, so that new wording restarts no container.
-pub(super) fn checksum<'f>(files: impl IntoIterator<Item = &'f [u8]>) -> String {
+/// A checksum of files without their comments, so that new wording restarts no container. It also leaves out
+/// `replica-of`, so that the cut-over restarts none.
+pub fn checksum<'f>(files: impl IntoIterator<Item = &'f [u8]>) -> String {
     let lines = files.into_iter().flat_map(|file| file.split_inclusive(|byte| *byte == b'\n'));
-    let code = lines.filter(|line| line.trim_ascii_start().first().is_some_and(|first| *first != b'#'));
+    let replica_of = format!("{REPLICA_OF_VARIABLE}=");
+    let code = lines
+        .filter(|line| line.trim_ascii_start().first().is_some_and(|first| *first != b'#'))
+        .filter(|line| !line.starts_with(replica_of.as_bytes()));
     sha256_hex(&code.collect::<Vec<_>>().concat())[..CHECKSUM_DIGITS].to_owned()
 }
 

@@ -12,7 +12,7 @@ use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wan
 use cachewright_model::{Deployment, Node, NodeId, ReadConfig, SLOT_COUNT, Shard, Slots, Topology};
 use cachewright_servers::names::{CLUSTER_ALLOW_REPLICA_MIGRATION, CLUSTER_ENABLED};
 
-use super::roles::{ObservedServer, explain_link};
+use super::roles::{ObservedServer, broken_link_advice, explain_link};
 use crate::running::NodeReport;
 use crate::{Action, Change, ChangeClass, ComparedValue, State, Subject};
 
@@ -398,15 +398,8 @@ impl<'s> ClusterComparison<'s> {
         let name = self.node_name(id);
         let difference =
             self.changed(Subject::Role, &format!("replica of {name}"), State::LinkDown(name.clone()).into());
-        let difference = explain_link(
-            difference,
-            &role,
-            name,
-            self.deployment,
-            &member.server,
-            &primary.server,
-            self.reports,
-        );
+        let advice = broken_link_advice(self.deployment, &member.server, &primary.server, self.reports);
+        let difference = explain_link(difference, &role, name, &member.server, advice);
         Some((member.server.report_index, difference))
     }
 

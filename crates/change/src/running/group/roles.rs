@@ -13,6 +13,14 @@ use cachewright_servers::names::REQUIREPASS;
 use crate::running::NodeReport;
 use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, State, Subject};
 
+/// What to do about a replica that has no link to a primary outside the spec. Only the replica connects there.
+pub const OUTSIDE_LINK_ADVICE: &str = "see the log of the replica: the address, the login or TLS may be wrong. If the \
+    primary forbids `PSYNC`, as most managed services do, remove `replica-of`, and copy the keys with `cachewright \
+    restore --from`";
+
+/// For a server that should be the primary, but replicates from one outside the spec.
+const CUT_OVER: &str = "to cut over, run `apply`. To stay a replica, name the primary in `replica-of`";
+
 /// A server that answered.
 #[derive(Clone, Copy)]
 pub(crate) struct ObservedServer<'s> {
@@ -49,12 +57,18 @@ pub(crate) fn compare(
             None => out.push((server.report_index, Change::unreadable(Subject::Role, "INFO has no role"))),
         }
     }
+    if let Some(primary) = &deployment.replica_of {
+        for (server, role) in &roles {
+            let difference = compare_with_outside_primary(deployment, primary, server, role);
+            out.extend(difference.map(|difference| (server.report_index, difference)));
+        }
+        return out;
+    }
     match &deployment.topology {
         Topology::Standalone => {
             for (server, role) in roles.iter().filter(|(_, role)| *role != Role::Primary) {
-                let action = "run `REPLICAOF NO ONE` once this server has the data that you want".to_owned();
                 let difference = role_change(deployment, "primary", server.live_role(role));
-                out.push((server.report_index, difference.action(Action::Manual(action))));
+                out.push((server.report_index, difference.action(Action::Manual(CUT_OVER.to_owned()))));
             }
         }
         Topology::Replicated { primary } | Topology::Sentinel { primary, .. } => {
@@ -70,6 +84,24 @@ pub(crate) fn compare(
         Topology::Cluster { .. } => {}
     }
     out
+}
+
+/// Compares the role of a server whose deployment has `replica-of`.
+fn compare_with_outside_primary(
+    deployment: &Deployment,
+    primary: &Address,
+    server: &ObservedServer<'_>,
+    role: &Role,
+) -> Option<Change> {
+    let name = format!("{} {}", primary.host, primary.port);
+    let difference = role_change(deployment, &format!("replica of {name}"), server.live_role(role));
+    if !server.reported.observed.replicates_from(primary) {
+        let action = "after a cut-over, remove `replica-of` from the spec. Otherwise run `apply`, which replaces the keys \
+                      of this server";
+        return Some(difference.action(Action::Manual(action.to_owned())));
+    }
+    role.is_disconnected()
+        .then(|| explain_link(difference, role, name, server, Action::Manual(OUTSIDE_LINK_ADVICE.to_owned())))
 }
 
 fn role_change(deployment: &Deployment, wanted: &str, live: ComparedValue) -> Change {
@@ -126,15 +158,8 @@ impl ReplicationComparison<'_> {
             Some(SetProblem::Syncing | SetProblem::LinkDown) => {
                 // If the primary is down, this explains the link, so report the link only if the primary answered.
                 let primary = self.observed(primary)?;
-                Some(explain_link(
-                    should_be_replica,
-                    role,
-                    address,
-                    self.deployment,
-                    server,
-                    primary,
-                    self.reports,
-                ))
+                let advice = broken_link_advice(self.deployment, server, primary, self.reports);
+                Some(explain_link(should_be_replica, role, address, server, advice))
             }
             _ if primary.id == self.initial_primary.id => None,
             _ if *role == Role::Primary => Some(self.new_primary(server)),
@@ -208,9 +233,14 @@ impl ReplicationComparison<'_> {
         let all_answered = self.roles.len() == self.deployment.nodes.len();
         // A server that did not answer may be the primary. If all did, report the lack once, on the initial primary.
         if all_answered && server.node.id == self.initial_primary.id {
-            let action =
-                "run `REPLICAOF NO ONE` on the node with the highest `master_repl_offset`".to_owned();
-            return Some(changed("primary").action(Action::Manual(action)).note("there is no primary"));
+            let action = if matches!(role, Role::Replica { primary: None, link: Link::Up }) {
+                CUT_OVER
+            } else {
+                "run `REPLICAOF NO ONE` on the node with the highest `master_repl_offset`"
+            };
+            return Some(
+                changed("primary").action(Action::Manual(action.to_owned())).note("there is no primary"),
+            );
         }
         // The address that it replicates from belongs to no known server.
         matches!(role, Role::Replica { primary: None, .. }).then(|| {
@@ -226,15 +256,13 @@ impl ReplicationComparison<'_> {
 }
 
 /// Completes the difference of a disconnected replica. Right after its start and during a sync, this is an expected change.
-/// `primary_name` is how the report names its primary.
+/// `primary_name` is how the report names its primary, and `advice` is for a link that is broken.
 pub(super) fn explain_link(
     difference: Change,
     role: &Role,
     primary_name: String,
-    deployment: &Deployment,
     replica: &ObservedServer<'_>,
-    primary: &ObservedServer<'_>,
-    reports: &[NodeReport<'_>],
+    advice: Action,
 ) -> Change {
     if role.link() == Some(Link::Syncing) {
         let live = State::Syncing(primary_name).into();
@@ -249,11 +277,11 @@ pub(super) fn explain_link(
             .action(Action::Manual(advice.to_owned()))
             .note("the replica has just started, and has not connected to its primary yet");
     }
-    difference.action(broken_link_advice(deployment, replica, primary, reports))
+    difference.action(advice)
 }
 
 /// What to do about a link that is down. The cause is probably the login, if it differs from the spec on either side.
-fn broken_link_advice(
+pub(super) fn broken_link_advice(
     deployment: &Deployment,
     replica: &ObservedServer<'_>,
     primary: &ObservedServer<'_>,

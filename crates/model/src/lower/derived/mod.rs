@@ -142,21 +142,20 @@ pub(super) fn defaults(
 
     // Without `rdb-del-sync-files`, a server without persistence keeps the snapshot of its last full sync, and loads it
     // at its next start.
-    match (container_platform, &spec.backup) {
-        // On a replica, that leftover snapshot keeps an empty primary from starting.
-        (Some(platform), _) if topology != TopologyKind::Standalone => {
-            settings.push(setting_from_args(
-                RDB_DEL_SYNC_FILES,
-                ["yes"],
-                Derivation::Platform,
-                platform.span,
-            ));
-        }
-        // A backup is a full sync too, and its leftover snapshot would bring deleted keys back.
-        (_, Some(backup)) if saves_nothing(explicit) => {
-            settings.push(setting_from_args(RDB_DEL_SYNC_FILES, ["yes"], Derivation::Backup, backup.span));
-        }
-        _ => {}
+    let source = if let Some(platform) = container_platform {
+        // On a replica, that leftover snapshot keeps an empty primary from starting. A standalone server may have
+        // `replica-of`, and its settings must not depend on that: a change replaces the container.
+        (topology != TopologyKind::Standalone || saves_nothing(explicit))
+            .then_some((Derivation::Platform, platform.span))
+    } else if saves_nothing(explicit) {
+        // The leftover snapshot of a backup or of an outside primary would bring deleted keys back.
+        let backup = spec.backup.as_ref().map(|backup| (Derivation::Backup, backup.span));
+        backup.or(spec.replica_of.as_ref().map(|primary| (Derivation::ReplicaOf, primary.span)))
+    } else {
+        None
+    };
+    if let Some((derivation, span)) = source {
+        settings.push(setting_from_args(RDB_DEL_SYNC_FILES, ["yes"], derivation, span));
     }
     settings
 }

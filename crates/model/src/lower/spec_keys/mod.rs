@@ -14,6 +14,7 @@ use cachewright_servers::names::{
 };
 
 use self::rewrite::{Rewrite, Table};
+use crate::peers::Address;
 use crate::spec::raw::{RawEntry, RawTable, RawValue};
 use crate::spec::{CLOSED_PORT_HELP, DeploymentSpec, HostEntry, Layers, Spec, TlsSpec, TopologyKind};
 
@@ -322,12 +323,11 @@ impl<'a> Written<'a> {
             (CLUSTER_ENABLED, _) => "`topology = \"standalone\"`".to_owned(),
             // The arguments of a module may be passwords, so its line is not repeated.
             (LOADMODULE, _) => "`{ path = …, args = […] }` in `modules`".to_owned(),
-            (REPLICAOF | SLAVEOF, [host, port])
-                if port.parse::<u16>().is_ok() && rewrite::is_public(entry, self.sources) =>
-            {
-                let host = if host.contains(':') { format!("[{host}]") } else { (*host).to_owned() };
+            (REPLICAOF | SLAVEOF, [host, port]) if rewrite::is_public(entry, self.sources) => {
+                let address = Address::new(host, port.parse().ok()?);
                 format!(
-                    "`initial-primary = \"{host}:{port}\"`, with `topology = \"replicated\"` and the other hosts in `replicas`"
+                    "`initial-primary = \"{address}\"`, with `topology = \"replicated\"` and the other hosts in `replicas`. \
+                     If someone else runs that primary, write `replica-of = {{ address = \"{address}\", version = … }}`"
                 )
             }
             _ => return None,

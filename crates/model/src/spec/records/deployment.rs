@@ -11,6 +11,7 @@ use super::common::{
 use super::module::{DeclaredModule, LoadedModules};
 use super::platform::{ContainerSpec, ManagedSpec, Platform};
 use super::proxy::ProxySpec;
+use super::sentinels::ServerEngine;
 use super::service::ServiceSpec;
 use crate::Backup;
 use crate::spec::Seconds;
@@ -48,6 +49,9 @@ record! {
         shards: optional i64,
         /// The sentinels that watch it, in a sentinel deployment.
         sentinel: optional SentinelTable,
+        /// A primary outside the spec, from which all its servers replicate: for a standby, or to move in. To cut over,
+        /// remove this key and run `apply`.
+        replica_of: optional ReplicaOfSpec,
         /// The user that replicas log in as on their primary. Its permissions are derived.
         replication: optional CredentialsSpec,
         /// The user that `drift` logs in as. Its permissions are derived.
@@ -188,6 +192,20 @@ choice! {
         Sentinel = "sentinel",
         /// A cluster with shards.
         Cluster = "cluster",
+    }
+}
+
+record! {
+    /// A primary that someone else runs. The servers log in there with `replication`, and use TLS if
+    /// `tls.replication` says so.
+    "an outside primary"
+    pub struct ReplicaOfSpec {
+        /// `HOST:PORT`, as the servers reach it (port 6379 if absent).
+        address: required String,
+        /// The version that it runs. `check` verifies that the servers can replicate from it.
+        version: required VersionRange,
+        /// Its product (that of the deployment if absent).
+        engine: optional ServerEngine,
     }
 }
 

@@ -4,7 +4,7 @@ use cachewright_servers::catalog::VersionRange;
 
 use super::common::ConfigTable;
 use super::platform::Platform;
-use super::sentinels::SentinelEngine;
+use super::sentinels::ServerEngine;
 use crate::spec::decode::record;
 use crate::spec::scalars::FormatVersion;
 
@@ -15,7 +15,7 @@ record! {
         /// The version of the format: 1.
         format: required FormatVersion,
         /// The product.
-        engine: required SentinelEngine,
+        engine: required ServerEngine,
         /// The full version of the release: `"8.14.2"`.
         version: required VersionRange,
         /// Settings by name, with the fields of `schemas/directives.toml`; `false` if the release does not have it.

@@ -27,7 +27,7 @@ pub use self::common::{
     Purpose, Survives, TlsSpec,
 };
 pub use self::deployment::{DeploymentSpec, MonitorSpec, PinSpec, Replicas, TopologyKind, UserSpec};
-pub(crate) use self::deployment::{LibraryName, PinRole};
+pub(crate) use self::deployment::{LibraryName, PinRole, ReplicaOfSpec};
 pub use self::facts::FactsSpec;
 pub use self::integrations::McpSpec;
 pub use self::keyspace::{DataType, Strategy};

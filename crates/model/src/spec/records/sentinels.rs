@@ -16,7 +16,7 @@ record! {
     "a set of sentinels"
     pub struct SentinelsSpec {
         /// The product (if absent, that of the deployments that they watch).
-        engine: optional SentinelEngine,
+        engine: optional ServerEngine,
         /// The version: a minor (`"7.2"`) or a patch (`"7.2.6"`).
         version: required VersionRange,
         /// Where they run (the spec's `platform` if absent).
@@ -84,9 +84,9 @@ impl From<SentinelsSpec> for DeploymentSpec {
 }
 
 choice! {
-    /// The products that have sentinels.
-    "an engine with sentinels"
-    pub enum SentinelEngine {
+    /// The products that have replicas and sentinels.
+    "a server engine"
+    pub enum ServerEngine {
         /// Redis.
         Redis = "redis",
         /// Valkey.
@@ -94,11 +94,11 @@ choice! {
     }
 }
 
-impl From<SentinelEngine> for Engine {
-    fn from(engine: SentinelEngine) -> Self {
+impl From<ServerEngine> for Engine {
+    fn from(engine: ServerEngine) -> Self {
         match engine {
-            SentinelEngine::Redis => Engine::Redis,
-            SentinelEngine::Valkey => Engine::Valkey,
+            ServerEngine::Redis => Engine::Redis,
+            ServerEngine::Valkey => Engine::Valkey,
         }
     }
 }

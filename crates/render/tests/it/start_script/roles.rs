@@ -275,3 +275,29 @@ fn files_of_a_running_server_are_not_changed() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn an_outside_primary_only_gives_the_first_role() {
+    let standalone = SPEC
+        .replace("topology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]", "hosts = [\"a\"]");
+    for (shell, spec) in shells().iter().flat_map(|shell| [(shell, SPEC), (shell, &standalone)]) {
+        let with_line =
+            spec.replace("survives", "replica-of = { address = 'old:7000', version = '7.0' }\nsurvives");
+        let script = StartScript::new(shell, &with_line, "cache", "a");
+        script.prepare();
+        assert_eq!(role(&script), ["old 7000"]);
+
+        // Files without the line do not cut over.
+        script.roll_out(&spec.replace("timeout = 1", "timeout = 2"), "cache", "a");
+        script.prepare();
+        assert_eq!(role(&script), ["old 7000"]);
+
+        // Files with the line do not undo a cut-over.
+        let promoted = script.read_data_file("redis.conf").replace("replicaof old 7000\n", "");
+        write(&script.data_dir.join("redis.conf"), promoted.as_bytes(), 0o600);
+        script.roll_out(&with_line, "cache", "a");
+        script.prepare();
+        assert_eq!(role(&script), [""; 0]);
+    }
+}
