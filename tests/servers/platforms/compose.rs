@@ -15,6 +15,7 @@ use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use serde_json::json;
 use tempfile::TempDir;
 
+use super::moving_in::without_replica_of;
 use super::stock_writer::StockWriter;
 use super::{Network, PASSWORD, Topology, VARIABLES, render, spec, use_image};
 use crate::apply::dead_primary::pause_writes;
@@ -539,4 +540,52 @@ fn the_proxy_follows_a_new_container_and_a_renewed_certificate_as_root() {
     writer.assert_nothing_lost();
     let identity = project.run(&["exec", "cache-primary", "cat", "/tmp/client.pem"]);
     assert!(identity.starts_with(&std::fs::read_to_string(path("cert")).unwrap()));
+}
+
+/// Follows docs/moving-in.md from a service of the same project into a container that saves nothing, and so must never
+/// be replaced.
+#[test]
+#[ignore = "needs Docker: run scripts/test --faults"]
+fn a_service_moves_into_a_container_as_root() {
+    let image = Image::build(Servers::get(Engine::Redis, "7.4"));
+    let tag = image.tag.clone();
+    let spec = format!(
+        "format = 1\nname = 'test'\nplatform = 'compose'\n[redis.cache]\nversion = '7.4'\ncontainer.image = '{tag}'\n\
+         config = {{ maxmemory = '64mb', save = [] }}\nreplication.password.env = 'APP_PASSWORD'\n\
+         replica-of = {{ address = 'old:6379', version = '7.4' }}\n"
+    );
+    let project = Project::new(image, |_| spec.clone());
+    let old = json!({ "services": { "old": { "image": tag, "command": ["--requirepass", PASSWORD] } } });
+    write(&project.dir.path().join("old.yaml"), old.to_string().as_bytes(), 0o644);
+    let compose = |args: &[&str]| project.run(&[&["-f", "old.yaml"], args].concat());
+    project.network.assign("old", 10);
+    project.network.assign("cache-0", 11);
+    compose(&["up", "--wait", "old"]);
+    let access = Access { user: "default".to_owned(), ..project.network.access.clone() };
+    let writer =
+        Writer::start(Route::Primary(vec!["old:6379".into(), "cache-0:6379".into()]), access.clone());
+    compose(&["up", "--wait"]);
+
+    write(&project.dir.path().join("cachewright.toml"), without_replica_of(&spec).as_bytes(), 0o644);
+    let mut apply = cachewright();
+    apply
+        .args(["apply", "--no-ssh", "--yes", "--accept=downtime", "--trust=old:6379"])
+        .env("APP_PASSWORD", PASSWORD);
+    apply.args(project.network.addresses().iter().map(|(name, ip)| format!("--via={name}:6379={ip}:6379")));
+    let run = capture(apply.current_dir(&project.dir));
+    assert_eq!(run.code, Some(0), "{}", run.combined_output());
+    compose(&["stop", "old"]);
+    render(project.dir.path(), "cachewright.toml");
+    compose(&["up", "--wait", "cache-0"]);
+    writer.wait_for_round();
+    println!("longest stall: {:?}", writer.longest_stall());
+    writer.finish();
+
+    // The snapshot of the first sync would bring old values back.
+    compose(&["restart", "cache-0"]);
+    compose(&["up", "--wait", "cache-0"]);
+    let mut connection = access.connect("cache-0:6379", true).unwrap();
+    assert_eq!(redis::cmd("DBSIZE").query(&mut connection), Ok(0));
+    assert_eq!(redis::cmd("INCR").arg("writable").query(&mut connection), Ok(1));
+    compose(&["down", "--volumes", "--timeout=0"]);
 }

@@ -25,15 +25,15 @@ use crate::support::cli::capture;
 use crate::support::team::Team;
 
 /// A directory with a cachewright.toml, and the servers that run in it. All secrets are in `$PW` and `$OTHER`.
-struct Project<'a> {
+pub(super) struct Project<'a> {
     running: Vec<Background>,
-    team: Team,
+    pub(super) team: Team,
     server: &'a Server,
 }
 
 impl<'a> Project<'a> {
     /// `keys` follow the version of the deployment `cache`.
-    fn new(server: &'a Server, keys: &str) -> Self {
+    pub(super) fn new(server: &'a Server, keys: &str) -> Self {
         let team = Team::empty();
         team.write(
             "cachewright.toml",
@@ -43,21 +43,21 @@ impl<'a> Project<'a> {
     }
 
     /// In the script, `cli` is the server's client.
-    fn shell(&self, script: &str) -> Command {
+    pub(super) fn shell(&self, script: &str) -> Command {
         let bin = self.server.binary.parent().unwrap().display();
         let engine = self.server.engine.name();
         self.team.shell(&format!("exec 2>&1; export PATH='{bin}':$PATH PW=first-secret OTHER=second-secret; cli() {{ {engine}-cli \"$@\"; }}; {script}"))
     }
 
     #[track_caller]
-    fn run(&self, script: &str, code: i32) -> String {
+    pub(super) fn run(&self, script: &str, code: i32) -> String {
         let run = capture(&mut self.shell(script));
         assert_eq!(run.code, Some(code), "{}: {script}\n{}", self.server, run.out);
         run.out
     }
 
     #[track_caller]
-    fn wait_for(&self, script: &str) {
+    pub(super) fn wait_for(&self, script: &str) {
         if wait::try_until(wait::TIMEOUT, || (capture(&mut self.shell(script)).code == Some(0)).then_some(()))
             .is_none()
         {
@@ -74,7 +74,7 @@ impl<'a> Project<'a> {
 
     /// Renders the spec, runs the printed commands, and waits until `drift` is clean.
     #[track_caller]
-    fn start(&mut self) {
+    pub(super) fn start(&mut self) {
         let printed = self.run("cachewright render -o out --with-secrets", 0);
         for command in printed.lines().filter_map(|line| line.strip_prefix("  ")) {
             if command.contains("bootstrap.sh") {

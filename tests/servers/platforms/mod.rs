@@ -7,6 +7,7 @@ mod files;
 mod hidden_settings;
 mod imported;
 mod kubernetes;
+mod moving_in;
 mod object_store;
 mod proxy;
 mod redis_cloud;
