@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
+use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::servers::Engine;
+use cachewright_test_servers::tools::run_successfully;
 
 use super::cluster::{OWN_ADDRESS, RESTIC_IMAGE, image, in_cluster, server};
 use super::release::{Release, access, spread_spec};
@@ -82,7 +84,7 @@ fn back_up_destroy_and_restore() {
     written.assert_on(route(), access());
 }
 
-/// Imports [`MANIFESTS`] while they run, starts the spec beside them, and copies the keys. The new server must have all.
+/// Imports [`MANIFESTS`] while they run, and follows docs/moving-in.md. The client keeps the address of its Service.
 fn move_from_a_deployment() {
     let release = Release::new("moving");
     let dir = release.dir.path();
@@ -94,16 +96,42 @@ fn move_from_a_deployment() {
     release.kubectl("apply --filename=running.yaml");
     let route = || Route::Servers(vec!["store.moving.svc:7000".to_owned()]);
     let login = || Access { user: "default".to_owned(), ..access() };
-    let mut written = Writer::start(route(), login()).stop();
+    let writer = Writer::start(route(), login());
 
     import(dir, "store.yaml", &image(Engine::Redis));
-    render(dir, "spec.toml");
+    // The new pods save nothing, so the keys only survive if none of them is replaced.
+    let moved = std::fs::read_to_string(dir.join("spec.toml")).unwrap().replace(
+        "[redis.store-server]\n",
+        "[redis.store-server]\ntopology = 'replicated'\nreplicas = 1\npurpose = 'cache'\n\
+         replication.password.env = 'STORE_PASSWORD'\n",
+    );
+    let roll_out = |spec: &str| {
+        std::fs::write(dir.join("spec.toml"), spec).unwrap();
+        render(dir, "spec.toml");
+        release.kubectl("apply --kustomize=out");
+        release.settle();
+    };
+    // In this cluster, pods do not reach Services.
+    let old = release.kubectl("get pod --selector=app=store --output=jsonpath={..podIP}") + ":6379";
     release.kubectl(&format!("create secret generic spec --from-literal=STORE_PASSWORD={PASSWORD}"));
-    release.kubectl("apply --kustomize=out");
-    release.settle();
-    run_inside(&release, &["restore", "store-server", "--yes", "--from", "redis://store.moving.svc:7000"]);
+    let line = format!("replica-of = {{ address = '{old}', version = '7.4' }}\nreplicas = 1");
+    roll_out(&moved.replace("replicas = 1", &line));
+
+    std::fs::write(dir.join("spec.toml"), &moved).unwrap();
+    println!(
+        "{}",
+        run_inside(&release, &["apply", "--no-ssh", "--yes", "--accept=downtime", "--trust", &old])
+    );
+    let page = std::fs::read_to_string(repo_path("docs/moving-in.md")).unwrap();
+    let patch = page.split("```").find_map(|block| block.strip_prefix("sh\nkubectl patch")).unwrap();
+    let patch = patch.replace("OLD", "store --namespace moving").replace("sessions-0", "store-server-0");
+    run_successfully(Command::new("sh").arg("-c").arg(format!("kubectl patch{patch}")));
     release.kubectl("delete deployment store --cascade=foreground");
-    written.assert_on(Route::Servers(vec!["store-server-0.moving.svc:6379".to_owned()]), login());
+    roll_out(&moved);
+    writer.wait_for_round();
+    println!("longest stall, with the change of the Service: {:?}", writer.longest_stall());
+    writer.finish_after_fault();
+    run_inside(&release, &["drift"]);
 }
 
 #[test]
