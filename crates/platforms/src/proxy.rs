@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, builtin};
 use cachewright_model::peers::Address;
-use cachewright_model::{AnyNode, Deployment, Model, PROXY_USER};
+use cachewright_model::{AnyNode, Deployment, Model, Node, PROXY_USER};
 use cachewright_render::proxy::ProxyInputs;
 use cachewright_render::replica_address;
 use cachewright_servers::names::{ACLFILE, REQUIREPASS, TLS_CLIENT_KEY_FILE_PASS, TLS_KEY_FILE_PASS, USER};
@@ -28,14 +28,11 @@ pub(crate) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     }
 
     let rule = builtin::CONTRADICTORY_SETTINGS;
-    let announces_other_address = |node| {
-        let own = Address::new(
-            &model.host(AnyNode::new(deployment, node).host()).address,
-            deployment.replication_port(node),
-        );
+    let announces_other_address = |node: &&Node| {
+        let own = Address::new(&model.host(node.host).address, deployment.replication_port(node));
         replica_address(model, deployment, node) != own
     };
-    if let Some(node) = deployment.nodes.iter().find(|node| announces_other_address(node)) {
+    if let Some(node) = deployment.nodes.iter().find(announces_other_address) {
         let reason = format!("the sentinels would know `{}` by another address than the proxy does", node.id);
         refuse(
             rule,

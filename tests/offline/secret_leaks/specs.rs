@@ -183,7 +183,9 @@ impl CanarySpec {
         text += &observer;
 
         text += &self.monitored_deployment("whole", "whole", 6004);
-        text += &format!("replication = {{ user = \"replica\", password = {} }}\n", self.new_secret_ref());
+        let internal = self.new_secret_ref();
+        text += &format!("replication = {{ user = \"replica\", password = {internal} }}\n");
+        text += &format!("sentinel.proxy.password = {internal}\n");
         text += &observer;
         text += &self.tls_with_key_password();
         let app_passwords = [self.new_secret_ref(), self.new_secret_ref()];
