@@ -48,7 +48,7 @@ impl LocalFleet {
             match name {
                 AUTH_FILE => options.push((name, text(self.auth_file(node).display()))),
                 ENABLE_SASL if find_program(SASL_PASSWD).is_some() => {
-                    options.push((name, RawValue::Bool(true)))
+                    options.push((name, RawValue::Bool(true)));
                 }
                 MEMORY_FILE | UNIX_SOCKET => options.push((name, text(local.display()))),
                 EXT_PATH => {

@@ -116,8 +116,7 @@ fn deployment(
     if lacks_tls_table {
         lowering.diagnostics.extend(derived::check_explicit_tls(&mut explicit, context));
     }
-    let sentinel_auth =
-        sentinel_set.and_then(|set| lowering.spec.sentinels.get(set)?.auth.as_ref().and_then(login));
+    let sentinel_auth = sentinel_set.and_then(|set| sentinel_login(lowering, set));
     let users = users(
         &UserInputs {
             declared_users: &spec.users,
@@ -251,6 +250,11 @@ pub(super) fn has_aof(settings: &Settings) -> bool {
 /// The credentials that replicas or sentinels authenticate with; `None` if the password is missing.
 pub(super) fn login(credentials: &Spanned<CredentialsSpec>) -> Option<Login> {
     Some(Login { user: credentials.user.clone(), password: credentials.password.clone()? })
+}
+
+/// The credentials that the sentinels of this set log in with.
+fn sentinel_login(lowering: &Lowering<'_>, set: &str) -> Option<Login> {
+    login(lowering.spec.sentinels.get(set)?.auth.as_ref()?)
 }
 
 /// The user that `cachewright drift` logs in as.
