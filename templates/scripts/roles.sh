@@ -15,21 +15,18 @@ find_role() {
     # The role of a cluster node is in its cluster file.
     if [ "$kind" != cluster ] && has_content "$old"; then
         role_in "$old"
-        # After a scale-down to one container, the primary that it has followed is gone.
-        [ "$kind" != standalone ] || has_part host || follows_outside_primary || role=''
+        ! has_lost_peers || role=''
     elif [ "$kind" = replicated ] || [ "$kind" = watched ] || [ -n "$replica_of" ]; then
         first_role
     fi
     for_each "$moves" translate_role
 }
 
-# The files may lose `replica-of` before the cut-over, which only `cachewright apply` can do without losing writes.
-note_outside_primary() {
-    [ -z "$replica_of" ] || echo "replicaof $replica_of" >"$work/.replica-of" || cannot_write
-}
-
-follows_outside_primary() {
-    [ -n "$replica_of" ] || grep -qsxF "$role" "$work/.replica-of"
+# After a scale-down to one container, the primary that it has followed is gone. Only a server with peers announces its
+# address. Any other one keeps its outside primary, even if the files lose `replica-of` before the cut-over.
+has_lost_peers() {
+    [ "$kind" = standalone ] && ! has_part host && [ "$role" != "replicaof $replica_of" ] &&
+        [ -n "$(setting replica-announce-ip '' "$old")" ]
 }
 
 # Sets `role` to the effective `replicaof` line in a file: the last one. It is empty if there is none, or for `no

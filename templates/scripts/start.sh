@@ -84,7 +84,6 @@ install() {
     # Without the stamp, old users do not come back if the spec has users again.
     [ -n "$users" ] || rm -f "$work/users.acl.stamp"
     with_part roles remove_predecessor
-    with_part roles note_outside_primary
     [ -n "$(with_part certificates with_part data-dir running_server)" ] || with_part certificates record_certificates
     rm -f "$work/.next-start" "$work/.accept-data-loss" "$work/.needs-failover" "$work/.last-write"
 }

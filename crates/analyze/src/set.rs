@@ -89,9 +89,17 @@ impl<'a> MeasuredSet<'a> {
     pub(crate) fn should_have_one_primary(&self) -> bool {
         let Some(first) = self.nodes.first() else { return false };
         if first.spec_node.is_some() {
-            return first.deployment().is_some_and(|deployment| deployment.primary_count() == 1);
+            return first.deployment().is_some_and(|deployment| {
+                deployment.primary_count() == 1 && deployment.replica_of.is_none()
+            });
         }
         first.is_linked && !self.is_cluster()
+    }
+
+    /// The primary that its spec names in `replica-of`, if all nodes replicate from there.
+    pub(crate) fn outside_primary(&self) -> Option<&Address> {
+        let primary = self.nodes.first()?.deployment()?.replica_of.as_ref()?;
+        self.nodes.iter().all(MeasuredNode::is_replica).then_some(primary)
     }
 
     /// Whether any node that answered runs in cluster mode.

@@ -310,7 +310,8 @@ pub enum Blocker {
     FormerSentinels,
     #[error(
         "cannot read the old primary: {0}. Put its admin's password in REDISCLI_AUTH, and the user in `--user`. If it \
-         has another address from here, add `--via`. Or stop its writers, and leave out `--trust`"
+         has another address from here, add `--via`. Or stop its writers, and leave out `--trust`. If it is \
+         down, promote a replica with `failover`"
     )]
     UnreadOutsidePrimary(String),
     #[error(

@@ -450,6 +450,9 @@ fn a_primary_that_is_dead_for_good_can_be_replaced() {
         group.members[0].status = Status::Unresponsive("no connection".to_owned());
         group.members[0].is_declared = false;
         group.members[0].has_unit = false;
+        for replica in &mut group.members[1..] {
+            replica.role = Role::Replica { primary: Some("a".to_owned()), link: Link::Down };
+        }
         let stuck = if is_watched { Operation::Wait } else { Operation::Manual(Blocker::NoPrimary) };
         assert_eq!(first_operation(&group), stuck);
 

@@ -552,7 +552,9 @@ fn a_service_moves_into_a_container_as_root() {
     let spec = format!(
         "format = 1\nname = 'test'\nplatform = 'compose'\n[redis.cache]\nversion = '7.4'\ncontainer.image = '{tag}'\n\
          config = {{ maxmemory = '64mb', save = [] }}\nreplication.password.env = 'APP_PASSWORD'\n\
-         replica-of = {{ address = 'old:6379', version = '7.4' }}\n"
+         replica-of = {{ address = 'old:6379', version = '7.4' }}\n\
+         [redis.saved]\nversion = '7.4'\ncontainer.image = '{tag}'\nconfig.maxmemory = '32mb'\n\
+         replication.password.env = 'APP_PASSWORD'\nreplica-of = {{ address = 'old:6379', version = '7.4' }}\n"
     );
     let project = Project::new(image, |_| spec.clone());
     let old = json!({ "services": { "old": { "image": tag, "command": ["--requirepass", PASSWORD] } } });
@@ -560,22 +562,37 @@ fn a_service_moves_into_a_container_as_root() {
     let compose = |args: &[&str]| project.run(&[&["-f", "old.yaml"], args].concat());
     project.network.assign("old", 10);
     project.network.assign("cache-0", 11);
+    project.network.assign("saved-0", 12);
     compose(&["up", "--wait", "old"]);
     let access = Access { user: "default".to_owned(), ..project.network.access.clone() };
     let writer =
         Writer::start(Route::Primary(vec!["old:6379".into(), "cache-0:6379".into()]), access.clone());
     compose(&["up", "--wait"]);
 
-    write(&project.dir.path().join("cachewright.toml"), without_replica_of(&spec).as_bytes(), 0o644);
+    // Files that come too early, with a change that replaces the container, must not cut over.
+    let moved = without_replica_of(&spec).replace("32mb", "48mb");
+    write(&project.dir.path().join("cachewright.toml"), moved.as_bytes(), 0o644);
+    render(project.dir.path(), "cachewright.toml");
+    compose(&["up", "--wait", "saved-0"]);
+    let info: String = redis::cmd("INFO").query(&mut access.connect("saved-0:6379", true).unwrap()).unwrap();
+    assert!(info.contains("role:slave") && info.contains("maxmemory_human:48"), "{info}");
+
     let mut apply = cachewright();
     apply
-        .args(["apply", "--no-ssh", "--yes", "--accept=downtime", "--trust=old:6379"])
+        .args([
+            "apply",
+            "cachewright.toml",
+            "cache",
+            "--no-ssh",
+            "--yes",
+            "--accept=downtime,eviction,data-loss",
+            "--trust=old:6379",
+        ])
         .env("APP_PASSWORD", PASSWORD);
     apply.args(project.network.addresses().iter().map(|(name, ip)| format!("--via={name}:6379={ip}:6379")));
     let run = capture(apply.current_dir(&project.dir));
     assert_eq!(run.code, Some(0), "{}", run.combined_output());
     compose(&["stop", "old"]);
-    render(project.dir.path(), "cachewright.toml");
     compose(&["up", "--wait", "cache-0"]);
     writer.wait_for_round();
     println!("longest stall: {:?}", writer.longest_stall());

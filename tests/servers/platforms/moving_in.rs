@@ -85,7 +85,7 @@ impl<'a> Move<'a> {
 
     fn switchover_command(&self) -> String {
         format!(
-            "REDISCLI_AUTH=$OTHER cachewright apply --no-ssh --yes --user old-admin --trust {} --accept downtime,lockout",
+            "REDISCLI_AUTH=$OTHER cachewright apply --no-ssh --yes --user old-admin --trust {} --accept downtime,lockout,exposure",
             self.old.socket_addr()
         )
     }
@@ -100,6 +100,7 @@ fn a_cut_over_with_the_old_login_loses_no_write() {
             let fleet = Move::start(from, server, count);
             // Until the cut-over, only the replicas log in there.
             assert!(!fleet.old.command_text(&["INFO", "commandstats"]).contains("cmdstat_acl|list"));
+            assert!(!fleet.project.run("cachewright analyze || true", 0).contains("unknown"));
             let writer = fleet.writer();
             assert!(
                 fleet
@@ -115,6 +116,14 @@ fn a_cut_over_with_the_old_login_loses_no_write() {
             writer.finish();
             assert!(fleet.old.try_command(&["EVAL", "return redis.call('set', 'late', 1)", "0"]).is_err());
             fleet.project.run("cachewright drift", 0);
+            // The old primary follows, unless its version could not load the data of the new one.
+            if from.minor() == server.minor() {
+                until("the old primary follows", || {
+                    fleet.old.info_field("master_link_status").unwrap() == "up"
+                });
+            } else {
+                assert_eq!(fleet.old.info_field("master_port").unwrap(), "0");
+            }
 
             // The old spec must not undo the cut-over unasked.
             fleet.project.team.write("cachewright.toml", &fleet.spec);
@@ -132,7 +141,7 @@ fn a_cut_over_without_the_old_login_waits_for_the_last_write() {
     let writer = fleet.writer();
     fleet.remove_line();
     assert!(fleet.project.run("cachewright apply --no-ssh --yes", 1).contains("stop the writers"));
-    let cut_over = "cachewright apply --no-ssh --yes --accept data-loss";
+    let cut_over = "cachewright apply --no-ssh --yes --accept data-loss,split-brain";
     assert!(fleet.project.run(&format!("{cut_over} --wait 5s"), 1).contains("writes still arrive"));
     let mut written = writer.stop();
 

@@ -87,9 +87,12 @@ impl Established {
         let kind = set.nodes[0].endpoint.kind;
         let data = (kind != NodeKind::Sentinel).then(|| {
             let primaries = failover::answers(set);
+            let standby = set
+                .outside_primary()
+                .map(|primary| Verdict::new(Answer::No, format!("it replicates from {primary}")));
             DataAnswers {
-                takes_writes: writes::answer(set, findings),
-                fails_over: failover::summary(set, &primaries),
+                takes_writes: standby.clone().unwrap_or_else(|| writes::answer(set, findings)),
+                fails_over: standby.unwrap_or_else(|| failover::summary(set, &primaries)),
                 primaries,
                 restart_keeps: restart::answer(set),
             }

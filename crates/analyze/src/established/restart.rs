@@ -27,7 +27,8 @@ pub(crate) enum Kept {
 
 /// The answer for the primary that would keep the least.
 pub(super) fn answer(set: &MeasuredSet<'_>) -> Durability {
-    let primaries = set.primaries();
+    let primaries =
+        if set.outside_primary().is_some() { set.nodes.iter().collect() } else { set.primaries() };
     let answers: Vec<Durability> = primaries.iter().map(|primary| primary_durability(primary)).collect();
     // `max_by_key` returns the last maximum, so `rev` selects the first.
     let Some((primary, worst)) = primaries.iter().zip(&answers).rev().max_by_key(|(_, answer)| answer.kept)

@@ -40,13 +40,11 @@ pub(crate) fn send_and_save_on(
             commands = prepare_to_close(fleet, group, client, commands)?;
         }
     }
-    let rewrite = words(&["CONFIG", "REWRITE"]);
-    if fleet.is_own_process(group, name) {
-        commands.push(rewrite);
-        return Ok(client.pipeline(commands).map(drop)?);
-    }
-    client.pipeline(commands)?;
+    commands.push(words(&["CONFIG", "REWRITE"]));
+    let mut replies = client.pipeline_each(commands)?;
     // The configuration file of a server that we have not taken over may be read-only, or not exist.
-    let _ = client.command(&rewrite);
-    Ok(())
+    if !fleet.is_own_process(group, name) {
+        replies.pop();
+    }
+    Ok(replies.into_iter().try_for_each(|reply| reply.map(drop))?)
 }

@@ -32,6 +32,8 @@ pub(super) struct Probe<'a> {
     pub(super) timeouts: Timeouts,
     /// A certificate that the server is known to have, and that the run is going to replace.
     outdated_certificate: Option<&'a Certificate>,
+    /// Whether a password may be sent without TLS, although the node has TLS.
+    pub(super) allows_plain_text: bool,
 }
 
 impl Probe<'_> {
@@ -120,7 +122,7 @@ impl Probe<'_> {
         let Some(client) = &mut options.tls else {
             let wants_tls =
                 node.tls().is_some() || node.setting(ENABLE_SSL).is_some() && options.login.is_some();
-            return is_private || options.tunnel.is_some() || !wants_tls;
+            return is_private || options.tunnel.is_some() || !wants_tls || self.allows_plain_text;
         };
         let known = self.outdated_certificate.cloned();
         *client = client.with_exceptions(TrustExceptions { known, expired: is_private });
@@ -288,7 +290,7 @@ pub(super) fn is_monitored(options: &ConnectOptions, timeouts: Timeouts) -> bool
 pub(super) fn probe<'a>(fleet: &Fleet<'a>) -> Probe<'a> {
     // A closed port is a normal state here, and `Run` observes again anyway.
     let timeouts = Timeouts { retries: 0, ..fleet.access.timeouts };
-    Probe { model: fleet.model, timeouts, outdated_certificate: None }
+    Probe { model: fleet.model, timeouts, outdated_certificate: None, allows_plain_text: false }
 }
 
 /// The `INFO` of a server, which is not recorded. `None` if it does not answer.

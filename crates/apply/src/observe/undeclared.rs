@@ -5,7 +5,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use cachewright_change::running::compare_alone;
-use cachewright_live::{ClusterNode, ClusterNodes, ConnectOptions, Credentials, NodeState, Tunnel};
+use cachewright_live::{
+    ClusterNode, ClusterNodes, ConnectOptions, Credentials, LoginOverride, NodeState, Tunnel,
+};
 use cachewright_model::{AnyNode, peers};
 use cachewright_plan::{ObservedNode, UnitState};
 
@@ -288,6 +290,18 @@ fn read_undeclared<'a>(
             ways.push(ConnectOptions { tls: tls.clone(), ..way.at(&server.host, port) });
         }
     }
+    // Our servers have TLS, but replicate from a plain port of this one. Only the password from the command line goes there.
+    let mut probe = probe(fleet);
+    if leftover.is_none()
+        && !peer.node.deployment.in_cluster()
+        && peer.node.tls().is_some_and(|tls| !tls.replication)
+        && let Some(LoginOverride { user, password: Some(password), .. }) = fleet.access.login.clone()
+    {
+        ways.truncate(1);
+        ways[0].tls = None;
+        ways[0].login = Some(Credentials { user, password });
+        probe.allows_plain_text = true;
+    }
     let mut host = fleet.hosts.get(&server.host).and_then(Option::as_deref);
     if let Some(via) = fleet.access.address_overrides.get(&server.name) {
         // An address from `--via` is meant for this machine.
@@ -296,7 +310,7 @@ fn read_undeclared<'a>(
     } else if let Some(loopback) = loopback {
         ways.iter_mut().for_each(|way| way.address = loopback.clone().into());
     }
-    let (state, options) = probe(fleet).read(&peer.node, &ways, host)?;
+    let (state, options) = probe.read(&peer.node, &ways, host)?;
     for (heir, _) in peers {
         // With an error, the server is unknown, and its status says so.
         let changes = compare_alone(fleet.model, &heir.node, &state, &heir.drift_context(None));

@@ -59,7 +59,7 @@ fn wait_for_last_write(fleet: &Fleet<'_>, replica: &mut RedisClient, primary: &s
     }
     Err(StepError::TimedOut(format!(
         "writes still arrive from {primary}, or its link has stalled. No role has changed: stop its writers, and run \
-         this command again"
+         this command again. To finish an interrupted run with `--trust`, repeat that option"
     )))
 }
 

@@ -11,11 +11,17 @@
 
 use std::time::{Duration, Instant};
 
+use cachewright_change::compatibility::DataFormat;
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
-use cachewright_model::peers::Address;
+use cachewright_model::SecretSource as _;
+use cachewright_model::peers::{Address, PeerCredentials};
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_plan::Group;
-use cachewright_servers::names::{NOTIFY_KEYSPACE_EVENTS, REPLICA_SERVE_STALE_DATA};
+use cachewright_servers::catalog::{Release, VersionRange};
+use cachewright_servers::names::{
+    MASTERAUTH, MASTERUSER, NOTIFY_KEYSPACE_EVENTS, REPLICA_SERVE_STALE_DATA, REQUIREPASS,
+};
 
 use super::election::time_after_lost_election;
 use super::hello::{Hello, Notice, convince_sentinels, hello, monitor_on_all, retract, with_hello_channel};
@@ -121,6 +127,11 @@ fn switch_roles(fleet: &Fleet<'_>, group: &Group, from: &str, to: &str) -> Resul
                 })?;
             }
             _ => demote_and_promote(fleet, group, old, (to, &mut new), hello.as_ref())?,
+        }
+
+        if group.is_outside(from) {
+            // The switch has happened, and this server is about to be stopped.
+            let _ = settle_old_primary(fleet, group, old, to);
         }
 
         let mut outcome = match &hello {
@@ -254,7 +265,38 @@ fn take_over(
         old.command(&["REPLICAOF", "NO", "ONE"])?;
         return Err(StepError::SwitchoverAborted(to.to_owned()));
     }
-    Ok(new.command(&["REPLICAOF", "NO", "ONE"]).map(drop)?)
+    send_and_save_on(fleet, new, &group.name, to, vec![words(&["REPLICAOF", "NO", "ONE"])])
+}
+
+/// Lets a demoted primary outside the spec follow its successor `to`, or else makes it stop trying. Without a login,
+/// it would reconnect thousands of times a second (Redis 7.0 to 7.4, Valkey 8.1). And in a full sync, it would drop its
+/// keys for a snapshot that its version may be unable to load.
+fn settle_old_primary(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    old: &mut RedisClient,
+    to: &str,
+) -> Result<(), StepError> {
+    let node = fleet.declared(&group.name, to).ok_or_else(|| StepError::NotConnected(to.to_owned()))?;
+    let config = node.node.config();
+    let identity = old.identity()?;
+    let release = Release { engine: identity.engine, versions: VersionRange::exactly(identity.version) };
+    let mut can_follow =
+        DataFormat::between(node.node.target().release(), release) == Some(DataFormat::Native);
+    match config.map(PeerCredentials::for_replication) {
+        Some(PeerCredentials { user, password: Some(password) }) if can_follow => {
+            let password = node.secrets.get(password.secret).map(|secret| secret.0).unwrap_or_default();
+            let set_user =
+                words(&["CONFIG", "SET", MASTERUSER, user.map_or(DEFAULT_USER, |user| user.value)]);
+            let set_password = [words(&["CONFIG", "SET", MASTERAUTH]), vec![password]].concat();
+            can_follow = old.pipeline([set_user, set_password]).is_ok();
+        }
+        _ => can_follow &= node.node.setting(REQUIREPASS).is_none() && node.node.deployment.users.is_empty(),
+    }
+    if !can_follow {
+        old.command(&["REPLICAOF", "127.0.0.1", "0"])?;
+    }
+    Ok(())
 }
 
 /// Undoes a handover, again without losing a write. Returns whether `from` is the primary again.

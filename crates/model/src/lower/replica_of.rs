@@ -59,11 +59,17 @@ fn check_version(deployment: &Deployment, table: &ReplicaOfSpec) -> Option<Diagn
     let outside = Release { engine, versions: version.value };
 
     let minor_number = |release: Release| (release.versions.first.major, release.versions.first.minor);
+    let has_more_commands = if outside.engine == own.engine {
+        minor_number(outside) > minor_number(own)
+    } else {
+        // Valkey has had commands and options of its own since it was forked from this version of Redis.
+        minor_number(outside) > (7, 2)
+    };
     // The catalog lacks only versions that are so old that all of ours load their data.
     let writer = minor(outside.engine, outside.versions.first)?;
     let reason = if !minor(own.engine, own.versions.first)?.can_load_data_from(writer) {
         "the replica could not load the primary's data, and would ask for it again and again"
-    } else if outside.engine == own.engine && minor_number(outside) > minor_number(own) {
+    } else if has_more_commands {
         "a replica silently skips the commands that its version lacks"
     } else {
         return None;
@@ -84,16 +90,23 @@ fn check_version(deployment: &Deployment, table: &ReplicaOfSpec) -> Option<Diagn
 /// cannot depend on `replica-of`: removing that key must not change a setting, because that replaces a container.
 fn check_tls(deployment: &Deployment, table: &Spanned<ReplicaOfSpec>) -> Option<Diagnostic> {
     let tls = deployment.spec.tls.as_ref()?;
-    if !deployment.is_standalone() || tls.replication.is_some() {
-        return None;
-    }
-    let title = format!("{deployment} needs `tls.replication` with `replica-of`");
+    let (key, help) = match tls.replication {
+        None if deployment.is_standalone() => (
+            "tls.replication",
+            "add `replication = true` if that address is a TLS port, and otherwise `replication = false`",
+        ),
+        // The server would announce port 0, and a cut-over could not find it among the primary's replicas.
+        Some(uses_tls) if !uses_tls.value && !tls.has_plain_port() => (
+            "tls.port",
+            "a replica of a plain port needs a plain port too: add `port = 6380` for TLS, and close the plain one after the cut-over",
+        ),
+        _ => return None,
+    };
+    let title = format!("{deployment} needs `{key}` with `replica-of`");
     Some(
         Diagnostic::new(builtin::MISSING_KEY, tls.span, title)
             .related(table.span, "the primary is named here")
-            .help(
-                "add `replication = true` if that address is a TLS port, and otherwise `replication = false`",
-            ),
+            .help(help),
     )
 }
 
@@ -144,7 +157,8 @@ mod tests {
         let tls = "hosts = ['10.0.0.1']\ntls = { cert-file = '/a', key-file = '/b', ca-cert-file = '/c' }";
         let cases = [
             (one, "address = 'localhost:7000', version = '5.0'"),
-            (two, "address = '[fd00::1]:7000', version = '8.0', engine = 'valkey'"),
+            (two, "address = '[fd00::1]:7000', version = '7.2', engine = 'valkey'"),
+            (one, "address = 'old', version = '8.0', engine = 'valkey'"),
             (one, "address = 'old', version = '7.4'"),
             (one, "address = 'old', version = '9.0', engine = 'valkey'"),
             (one, "address = 'old 6379', version = '7.2'"),
@@ -152,6 +166,7 @@ mod tests {
             (two, "address = '10.0.0.2', version = '7.2'"),
             (two, "address = '127.0.0.1:7000', version = '7.2'"),
             (tls, "address = 'old', version = '7.2'"),
+            (&tls.replace(" }", ", replication = false }"), "address = 'old', version = '7.2'"),
             ("hosts = ['10.0.0.1', '10.0.0.2']", "address = 'old', version = '7.2'"),
             ("platform = 'compose'", "address = '127.0.0.1:7000', version = '7.2'"),
         ];
@@ -169,6 +184,7 @@ mod tests {
             [
                 "ok: localhost:7000",
                 "ok: [fd00::1]:7000",
+                "Redis 7.2 cannot replicate from Valkey 8.0",
                 "Redis 7.2 cannot replicate from Redis 7.4",
                 "Redis 7.2 cannot replicate from Valkey 9.0",
                 "`replica-of.address` is not an address",
@@ -176,6 +192,7 @@ mod tests {
                 "10.0.0.2:6379 is a server of `cache` itself",
                 "each server of `cache` would look for its primary on its own loopback address",
                 "`cache` needs `tls.replication` with `replica-of`",
+                "`cache` needs `tls.port` with `replica-of`",
                 "a standalone deployment with several servers cannot replicate from a primary outside the spec",
                 "each server of `cache` would look for its primary on its own loopback address",
             ]

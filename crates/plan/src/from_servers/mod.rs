@@ -620,6 +620,12 @@ impl<'m> ObservedNode<'m> {
                 work.copy_blocker.get_or_insert(Blocker::DatabaseInUse(database));
             }
             work.add_handover_risks(model, heir, changes);
+            if self.server().is_some_and(|server| server.settings_error.is_some()) {
+                let reason = "the settings of the old primary cannot be read, so it is unknown what changes for its \
+                              clients, and whether it refuses their writes as a replica";
+                let risks = work.handover_risks.entry(heir.id().to_string()).or_default();
+                risks.push(Warning::new(Risk::Unchecked, reason));
+            }
         }
 
         // Its password has left the spec together with it, so it could not be compared.

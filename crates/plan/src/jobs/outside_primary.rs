@@ -11,6 +11,8 @@ use crate::group::{Group, GroupKind, Member, Status};
 use crate::step::{Blocker, Operation, Warning};
 use crate::{Condition, Goal, Planner, Unpredictable};
 
+const STAYS_PRIMARY: &str = "the old primary keeps its role, so stop it before any client comes back";
+
 impl Group {
     /// Whether a member is someone else's server, in a deployment that neither Sentinel nor a cluster manages.
     pub fn is_outside(&self, name: &str) -> bool {
@@ -92,10 +94,7 @@ impl Planner<'_> {
             return self.wait(vec![replica.name], &[Condition::Synchronized]);
         }
 
-        let mut reason = format!(
-            "stop the writers of {} first: it goes on taking writes, and those are lost",
-            primary.name
-        );
+        let mut reason = format!("stop the writers of {} first: its later writes are lost", primary.name);
         if let Status::Untrusted(address) = &primary.status {
             reason += &format!(
                 ". To switch over without a loss, put its admin's password in REDISCLI_AUTH, and add `--trust {}`",
@@ -103,7 +102,8 @@ impl Planner<'_> {
             );
         }
         let step = self.add([&replica.name], Operation::CutOver { from: primary.name });
-        step.until(&[Condition::Primary]).risks([Warning::new(Risk::DataLoss, reason)]);
+        let risks = [Warning::new(Risk::DataLoss, reason), Warning::new(Risk::SplitBrain, STAYS_PRIMARY)];
+        step.until(&[Condition::Primary]).risks(risks);
         Ok(())
     }
 }

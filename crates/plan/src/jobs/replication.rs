@@ -132,6 +132,15 @@ impl Planner<'_> {
             }
             let reason = format!("{name} keeps its keys, but no longer gets the writes of {}", primary.name);
             let mut risks = vec![Warning::new(Risk::DataLoss, reason)];
+            // With a link, this would be a cut-over.
+            if self.group().is_outside(&primary.name) {
+                let reason = format!(
+                    "{name} is not connected to {}, so it may lack any or all of its keys. If that server still runs, put \
+                     `replica-of` back, and fix the link first",
+                    primary.name
+                );
+                risks.push(Warning::new(Risk::Unchecked, reason));
+            }
             if primary.is_declared {
                 let reason = "to make one of the two servers a replica again later, you must choose which one drops \
                               its keys";

@@ -26,8 +26,7 @@ impl Planner<'_> {
         let name = &untrusted.name;
         if !group.is_cluster() {
             // A cut-over does not need the old primary's login.
-            let is_cut_over = self.may_cut_over()
-                && group.cut_over_pair().is_some_and(|(_, primary)| primary.name == *name);
+            let is_cut_over = self.may_cut_over() && group.cut_over_pair().is_some();
             return group.replica_of.is_none() && !is_cut_over && group.may_be_primary(name);
         }
         // The failover of a shard does not need the other shards.

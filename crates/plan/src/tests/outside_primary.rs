@@ -45,7 +45,7 @@ fn the_initial_primary_takes_over_whatever_its_priority() {
     let mut group = before_cut_over();
     group.members[0].priority = 200;
     group.members[0].wanted_priority = 200;
-    assert_eq!(outline(&group), ["cut-over a !data-loss"]);
+    assert_eq!(outline(&group), ["cut-over a !data-loss !split-brain"]);
     assert_eq!(outline(&trusted(group)), ["switch-over a !downtime"]);
 }
 
@@ -53,7 +53,7 @@ fn the_initial_primary_takes_over_whatever_its_priority() {
 fn an_interrupted_cut_over_is_planned_again() {
     let mut group = before_cut_over();
     group.members[1].role = follows("a");
-    assert_eq!(outline(&group), ["cut-over a !data-loss"]);
+    assert_eq!(outline(&group), ["cut-over a !data-loss !split-brain"]);
 }
 
 #[test]
@@ -71,4 +71,13 @@ fn a_login_that_fails_is_no_reason_to_cut_over_without_it() {
     let mut group = before_cut_over();
     group.members[3].status = Status::Unresponsive("wrong password".to_owned());
     assert!(matches!(first_operation(&group), Operation::Manual(Blocker::UnreadOutsidePrimary(_))));
+}
+
+/// The `--accept` of a cut-over must not cover a server that has never got the keys.
+#[test]
+fn a_single_server_without_a_link_is_promoted_under_a_risk_of_its_own() {
+    let mut group = Group { kind: GroupKind::Standalone, ..before_cut_over() };
+    group.members.drain(1..3);
+    group.members[0].role = Role::Replica { primary: Some("x".to_owned()), link: Link::Down };
+    assert_eq!(outline(&group), ["promote a !data-loss !unchecked"]);
 }
