@@ -224,10 +224,10 @@ fn the_proxy_runs_on_plain_files_on_redis_6_0() {
     let ports: [Port; 4] = std::array::from_fn(|_| Port::reserve());
     let [replica, primary, sentinel, proxy] = ports.each_ref().map(Port::number);
     let spec = format!(
-        "lints = {{ reinterpreted-value = 'allow', few-sentinels = 'allow' }}\n\
-         [sentinels.main]\nversion = '6.0'\nhosts = ['localhost:{sentinel}']\nconfig.requirepass.env = 'CLIENTS'\n\
+        "platform = 'files'\nhosts.a.address = 'localhost'\nlints.reinterpreted-value = 'allow'\n\
+         [sentinels.main]\nversion = '6.0'\nhosts = ['a:{sentinel}']\nconfig.requirepass.env = 'CLIENTS'\n\
          [redis.cache]\nversion = '6.0'\ntopology = 'sentinel'\nsurvives = 'nothing'\n\
-         initial-primary = 'localhost:{primary}'\nreplicas = ['localhost:{replica}']\n\
+         initial-primary = 'a:{primary}'\nreplicas = ['a:{replica}']\n\
          sentinel = {{ set = 'main', quorum = 1, proxy = {{ password.env = 'PROXY', port = {proxy} }} }}"
     );
     std::fs::write(dir.path().join("cachewright.toml"), spec).unwrap();
@@ -249,7 +249,7 @@ fn the_proxy_runs_on_plain_files_on_redis_6_0() {
         Background::start(Command::new(&server.binary).arg(path).args(options).current_dir(&dir))
     };
     let _running = [
-        start(format!("localhost-{primary}/redis.conf"), &[]),
+        start(format!("a-{primary}/redis.conf"), &[]),
         start("sentinel.conf".to_owned(), &["--sentinel"]),
         Background::start(haproxy.envs(secrets)),
     ];
