@@ -101,7 +101,9 @@ impl Group {
             Operation::CutOver { from } => {
                 let siblings: Vec<String> =
                     self.replicas_of(from).map(|member| member.name.clone()).collect();
-                siblings.iter().for_each(|sibling| self.replicate(sibling, name));
+                for sibling in siblings {
+                    self.replicate(&sibling, name);
+                }
                 self.set_role(name, Role::Primary);
             }
             Operation::Promote | Operation::PromoteWithoutVote => self.set_role(name, Role::Primary),

@@ -294,7 +294,7 @@ fn read_undeclared<'a>(
     let mut probe = probe(fleet);
     if leftover.is_none()
         && !peer.node.deployment.in_cluster()
-        && peer.node.tls().is_some_and(|tls| !tls.replication)
+        && peer.node.deployment.tls.is_some_and(|tls| !tls.replication)
         && let Some(LoginOverride { user, password: Some(password), .. }) = fleet.access.login.clone()
     {
         ways.truncate(1);
@@ -302,14 +302,14 @@ fn read_undeclared<'a>(
         ways[0].login = Some(Credentials { user, password });
         probe.allows_plain_text = true;
     }
-    let mut host = fleet.hosts.get(&server.host).and_then(Option::as_deref);
-    if let Some(via) = fleet.access.address_overrides.get(&server.name) {
-        // An address from `--via` is meant for this machine.
-        host = None;
-        ways.iter_mut().for_each(|way| way.address = via.clone());
-    } else if let Some(loopback) = loopback {
-        ways.iter_mut().for_each(|way| way.address = loopback.clone().into());
+    let via = fleet.access.address_overrides.get(&server.name);
+    if let Some(address) = via.cloned().or_else(|| Some(loopback?.clone().into())) {
+        for way in &mut ways {
+            way.address = address.clone();
+        }
     }
+    // An address from `--via` is meant for this machine, so it is not reached through the host.
+    let host = if via.is_some() { None } else { fleet.hosts.get(&server.host).and_then(Option::as_deref) };
     let (state, options) = probe.read(&peer.node, &ways, host)?;
     for (heir, _) in peers {
         // With an error, the server is unknown, and its status says so.

@@ -37,6 +37,9 @@ pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
         .chain(valkey)
         .filter_map(|(engine, name, record)| deployment(lowering, engine, name, record))
         .collect();
+    for deployment in &mut deployments {
+        deployment.replica_of = replica_of::lower(lowering, deployment);
+    }
     deployments.sort_by(|a, b| a.name.value.cmp(&b.name.value));
     deployments
 }
@@ -51,14 +54,6 @@ fn referenced_sentinels<'s>(
     Some(set)
 }
 
-/// Lowers one deployment:
-///
-/// 1. Creates its nodes, and determines the target version.
-/// 2. Merges its explicit settings.
-/// 3. Builds its ACL users.
-/// 4. Adds the derived settings that all nodes share, and then lowers each node.
-/// 5. On a managed service, translates the settings into the service's parameters.
-///
 /// Reports the tables under `nodes` that name no node, unless a mistake has left some nodes unknown.
 fn check_node_names(
     lowering: &mut Lowering<'_>,
@@ -72,6 +67,14 @@ fn check_node_names(
     }
 }
 
+/// Lowers one deployment:
+///
+/// 1. Creates its nodes, and determines the target version.
+/// 2. Merges its explicit settings.
+/// 3. Builds its ACL users.
+/// 4. Adds the derived settings that all nodes share, and then lowers each node.
+/// 5. On a managed service, translates the settings into the service's parameters.
+///
 /// Returns `None` if a mistake in the spec leaves its version or its nodes unknown.
 fn deployment(
     lowering: &mut Lowering<'_>,
@@ -182,7 +185,6 @@ fn deployment(
         invalid_settings: invalid,
         ..Deployment::new(NodeKind::Server, name.clone(), target, version.span)
     };
-    deployment.replica_of = replica_of::lower(lowering, &deployment);
     if let Some((service, version)) = platform.service().zip(offered) {
         let family = lowering.facts.family(service, &version.family);
         let parameters = managed::declared_parameters(&deployment, lowering.diagnostics);

@@ -96,8 +96,8 @@ impl Planner<'_> {
 
         let mut reason = format!("stop the writers of {} first: its later writes are lost", primary.name);
         if let Status::Untrusted(address) = &primary.status {
-            reason += &format!(
-                ". To switch over without a loss, put its admin's password in REDISCLI_AUTH, and add `--trust {}`",
+            reason = format!(
+                "{reason}. To switch over without a loss, put its admin's password in REDISCLI_AUTH, and add `--trust {}`",
                 address.shell_word()
             );
         }
