@@ -9,7 +9,8 @@ use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model};
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
-    APPENDDIRNAME, APPENDFILENAME, BIND, BIND_SOURCE_ADDR, DBFILENAME, DIR, REPLICAOF, REQUIREPASS,
+    APPENDDIRNAME, APPENDFILENAME, BIND, BIND_SOURCE_ADDR, DBFILENAME, DIR, RDB_DEL_SYNC_FILES, REPLICAOF,
+    REQUIREPASS,
 };
 
 use super::access::{
@@ -19,9 +20,9 @@ use super::{Work, has_no_way_back, warnings};
 use crate::combinations::ChangeKind;
 use crate::step::{Blocker, Warning};
 
-/// Besides ports and announced addresses, the settings that differ between the servers of one deployment.
-const PER_NODE_SETTINGS: [&str; 7] =
-    [APPENDDIRNAME, APPENDFILENAME, BIND, BIND_SOURCE_ADDR, DBFILENAME, DIR, REPLICAOF];
+/// Besides ports and announced addresses, the settings that only concern a server's own addresses and files.
+const PER_NODE_SETTINGS: [&str; 8] =
+    [APPENDDIRNAME, APPENDFILENAME, BIND, BIND_SOURCE_ADDR, DBFILENAME, DIR, RDB_DEL_SYNC_FILES, REPLICAOF];
 
 impl Work {
     /// The blockers and risks of a server that leaves its deployment. It runs the release `from`, and `heir` is one of

@@ -101,9 +101,8 @@ fn move_from_a_deployment() {
     import(dir, "store.yaml", &image(Engine::Redis));
     // The new pods save nothing, so the keys only survive if none of them is replaced.
     let moved = std::fs::read_to_string(dir.join("spec.toml")).unwrap().replace(
-        "[redis.store-server]\n",
-        "[redis.store-server]\ntopology = 'replicated'\nreplicas = 1\npurpose = 'cache'\n\
-         replication.password.env = 'STORE_PASSWORD'\n",
+        "topology = \"standalone\"",
+        "topology = 'replicated'\nreplicas = 1\npurpose = 'cache'\nreplication.password.env = 'STORE_PASSWORD'",
     );
     let roll_out = |spec: &str| {
         std::fs::write(dir.join("spec.toml"), spec).unwrap();
