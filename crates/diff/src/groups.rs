@@ -79,9 +79,8 @@ fn proxy_change(
         changed("proxy", "the old nodes".to_owned(), "the new nodes".to_owned())
             .note("it only finds a primary that its file lists")
     } else {
-        let [from, to] = [&before, &after].map(|address| {
-            address.as_ref().map_or("none".to_owned(), |address| format!("{}:{}", address.host, address.port))
-        });
+        let [from, to] =
+            [&before, &after].map(|address| address.as_ref().map_or("none".to_owned(), ToString::to_string));
         changed("proxy", from, to)
     };
     if before.is_some() && before != after {

@@ -232,7 +232,7 @@ fn replacement(old: &OldAddress, destinations: &[Destination<'_>], model: Option
         AddressKind::Uncertain => return NewAddress::Unknown("this Service gets its pods at run time"),
         AddressKind::Primary if first.deployment.is_monitored() => {
             return match model.proxy_address(first.deployment) {
-                Some(proxy) => NewAddress::Others([host_and_port(&proxy.host, proxy.port)].into()),
+                Some(proxy) => NewAddress::Others([proxy.to_string()].into()),
                 None => NewAddress::None("add `sentinel.proxy`, or let the clients ask the sentinels"),
             };
         }

@@ -46,7 +46,9 @@ pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> String 
             .collect();
         let _ = write!(text, "\n{}: {}\n", group[0].group_dir(), addresses.join(" "));
         text.extend(client_command(model, &group[0], fleet).map(|command| format!("  {command}\n")));
-        if let Some(proxy) = group[0].deployment.proxy().filter(|_| find_haproxy().is_some()) {
+        if let Some(proxy) = group[0].deployment.proxy()
+            && find_haproxy().is_some()
+        {
             let _ = write!(text, "\n{}: {}\n", proxy.name, proxy.listen);
         }
     }

@@ -3,7 +3,7 @@
 use anstyle::Style;
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, TerminalText};
-use cachewright_live::{Address, declared_address};
+use cachewright_live::declared_address;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, Node, ReadConfig, Topology, User};
@@ -56,7 +56,7 @@ impl Fleet<'_> {
                 } else {
                     ""
                 };
-                rows.push(("or only the proxy", format!("{}{place}", Address::from(address))));
+                rows.push(("or only the proxy", format!("{address}{place}")));
             }
             return rows;
         }

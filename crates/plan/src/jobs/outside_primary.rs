@@ -69,7 +69,8 @@ impl Planner<'_> {
     /// the spec.
     pub(crate) fn cut_over(&mut self) -> Result<(), Unpredictable> {
         let Some((replica, primary)) = self.group().cut_over_pair() else { return Ok(()) };
-        let (replica, primary) = (replica.clone(), primary.clone());
+        let replica = replica.clone();
+        let primary = primary.clone();
         if !self.may_cut_over() {
             return Ok(());
         }
