@@ -36,6 +36,7 @@ mod repository;
 mod review;
 mod rules;
 mod secret_leaks;
+mod sources;
 mod templates;
 mod templates_docs;
 mod upgrade_cli;

@@ -1,17 +1,24 @@
-//! Code outside `crates/platforms` asks what a platform can do, and never which one it is.
+//! Code outside `crates/compiler/platforms` asks what a platform can do, and never which one it is.
 
 use cachewright_model::spec::Platform;
-use cachewright_test_servers::files::{repo_path, tree};
 use regex::Regex;
+
+use crate::sources::production_code;
 
 /// The files and directories that may name a platform, and why.
 const ALLOWED: [(&str, &str); 6] = [
-    ("crates/platforms/", "the platforms' own code"),
-    ("crates/scan/src/readers/", "a reader of containers or units says which platform its format is for"),
-    ("crates/scan/src/unsupported/evidence.rs", "recognizes unsupported Terraform modules by their names"),
-    ("crates/model/src/spec/records/platform.rs", "decodes the key `platform`"),
-    ("crates/model/src/platform.rs", "finds a row, and a service's table, by name"),
-    ("crates/servers/src/catalog/managed.rs", "finds a service's table by name"),
+    ("crates/compiler/platforms/", "the platforms' own code"),
+    (
+        "crates/inspect/scan/src/readers/",
+        "a reader of containers or units says which platform its format is for",
+    ),
+    (
+        "crates/inspect/scan/src/unsupported/evidence.rs",
+        "recognizes unsupported Terraform modules by their names",
+    ),
+    ("crates/compiler/model/src/spec/records/platform.rs", "decodes the key `platform`"),
+    ("crates/compiler/model/src/platform.rs", "finds a row, and a service's table, by name"),
+    ("crates/compiler/servers/src/catalog/managed.rs", "finds a service's table by name"),
 ];
 
 /// Matches every way to get at one platform: by its name, its title, its module or its table.
@@ -34,35 +41,11 @@ fn naming_pattern() -> Regex {
     Regex::new(&pattern.join("|")).unwrap()
 }
 
-/// The path and the code of each source file, without tests and comments.
-fn sources() -> Vec<(String, String)> {
-    let mut dirs = vec!["src".to_owned()];
-    for entry in std::fs::read_dir(repo_path("crates")).unwrap() {
-        let name = entry.unwrap().file_name().into_string().unwrap();
-        if !name.starts_with("test-") {
-            dirs.push(format!("crates/{name}/src"));
-        }
-    }
-    let mut sources = Vec::new();
-    for dir in dirs {
-        for (path, bytes) in tree(&repo_path(&dir)) {
-            if path.extension().is_none_or(|extension| extension != "rs") || path.ends_with("tests.rs") {
-                continue;
-            }
-            let text = String::from_utf8(bytes).unwrap();
-            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-            let lines: Vec<&str> = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-            sources.push((format!("{dir}/{}", path.display()), lines.join("\n")));
-        }
-    }
-    sources
-}
-
 #[test]
 fn only_the_code_of_a_platform_names_it() {
     let pattern = naming_pattern();
     let mut named = Vec::new();
-    for (path, code) in sources() {
+    for (path, code) in production_code() {
         named.extend(pattern.find(&code).map(|found| format!("{path}: {}", found.as_str())));
     }
     for (place, why) in ALLOWED {

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use cachewright_diagnostic::{Enabled, Rule, RuleGroup};
-use cachewright_test_servers::files::{repo_path, tree};
+use cachewright_test_servers::files::repo_path;
 
+use crate::sources::production_code;
 use crate::support::cli::run_in;
 
 /// The linker drops a crate that nothing refers to, and its rules with it.
@@ -33,26 +34,6 @@ fn names_of_rules_and_groups_are_unique() {
 #[test]
 fn opinions_are_opt_in() {
     assert!(Rule::all().all(|rule| rule.group != RuleGroup::Opinion || rule.enabled == Enabled::OptIn));
-}
-
-/// The path and the code of each source file of the binary and the crates, without tests and comments.
-fn production_code() -> Vec<(String, String)> {
-    let crates =
-        std::fs::read_dir(repo_path("crates")).unwrap().map(|entry| entry.unwrap().path().join("src"));
-    let mut files = Vec::new();
-    for dir in crates.chain([repo_path("src")]) {
-        for (path, bytes) in tree(&dir) {
-            let path = dir.join(path).strip_prefix(repo_path("")).unwrap().display().to_string();
-            if path.ends_with("tests.rs") || path.starts_with("crates/test-") {
-                continue;
-            }
-            let text = String::from_utf8_lossy(&bytes);
-            let lines = text.lines().take_while(|line| *line != "mod tests {");
-            let code: Vec<&str> = lines.filter(|line| !line.trim_start().starts_with("//")).collect();
-            files.push((path, code.join("\n")));
-        }
-    }
-    files
 }
 
 fn ends_identifier(c: char) -> bool {
@@ -154,7 +135,7 @@ fn no_decision_depends_on_which_rule_it_is() {
 #[test]
 fn no_rule_asks_whether_there_is_a_spec() {
     let mut files = production_code();
-    files.retain(|(path, _)| path.starts_with("crates/lint/src/rules/"));
+    files.retain(|(path, _)| path.starts_with("crates/compiler/lint/src/rules/"));
     assert!(!files.is_empty());
     files.retain(|(_, code)| {
         // `peers.links` and `peers.clusters` would be signs of a rule with one function for each kind of input.

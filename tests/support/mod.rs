@@ -1,5 +1,5 @@
 //! Shared code of the tests that run the `cachewright` binary. Code that does not need the binary is in
-//! `crates/test-servers` and `crates/test-fleets`.
+//! `crates/testing/test-servers` and `crates/testing/test-fleets`.
 
 // Each test binary compiles its own copy and uses only a part of it.
 #![allow(dead_code)]

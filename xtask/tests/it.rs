@@ -20,7 +20,7 @@ fn tests_reuse_what_cargo_run_has_built() {
         let changed: Vec<_> = for_run.difference(&for_tests).collect();
         assert!(
             changed.is_empty(),
-            "add the tests' features to crates/test-servers/Cargo.toml: {changed:#?}"
+            "add the tests' features to crates/testing/test-servers/Cargo.toml: {changed:#?}"
         );
     }
 }
