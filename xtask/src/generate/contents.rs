@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 use cachewright_diagnostic::Rule;
-use cachewright_servers::errors::PAGES;
+use cachewright_explain::errors::PAGES;
 
 use super::GeneratedFile;
 use crate::read;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use cachewright_servers::errors::{PAGES, fragments};
+use crate::errors::{PAGES, fragments};
 
 const MAX_SUGGESTIONS: usize = 3;
 

@@ -2,11 +2,18 @@
 
 use cachewright_diagnostic::Rule;
 use cachewright_diagnostic::output::table::TextTable;
-use cachewright_servers::{errors, pages};
 use regex::{Captures, Regex};
 
 use super::rules::rule_table;
-use crate::LookupError;
+use crate::{LookupError, errors};
+
+/// Embeds Markdown pages from a directory of `docs/`, as a slice of `(name, text)`.
+macro_rules! pages {
+    ($dir:literal: $($name:literal)*) => {
+        &[$(($name, include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/", $dir, $name, ".md"))),)*]
+    };
+}
+pub(crate) use pages;
 
 /// The name and text of each guide. The macro includes `docs/NAME.md`; the empty string selects no subdirectory.
 const GUIDES: &[(&str, &str)] = pages! { "":

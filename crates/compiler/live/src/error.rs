@@ -148,7 +148,7 @@ impl Error {
             Error::WrongPass(message)
             | Error::Loading(message)
             | Error::Busy(message)
-            | Error::NoPerm(message) => errors::find(message).first().map(|(name, _)| *name),
+            | Error::NoPerm(message) => errors::explained_code(message),
             _ => None,
         }
     }

@@ -29,7 +29,7 @@
 //! - [`text`]: lossless readers and writers for redis.conf, ACL files, command lines, units and other formats.
 //! - [`secret`]: the type that keeps a password out of `Debug` output.
 //! - [`names`]: a constant for the name of each setting.
-//! - [`errors`]: finds the page that explains an error reply or a log line.
+//! - [`errors`]: the codes of error replies that `cachewright explain` knows.
 //!
 //! # Facts are data
 //!
@@ -44,7 +44,6 @@
 //! | how a value is parsed | a file in `value/`, listed in `value/validate.rs` |
 //! | a container image | `schemas/images.toml` |
 //! | a parameter or node type of a managed service | `schemas/elasticache.toml`, `schemas/redis-cloud.toml` |
-//! | an error or log line for `explain` | a page in `docs/errors/`, and its name in `errors.rs` |
 
 pub mod catalog;
 pub mod errors;

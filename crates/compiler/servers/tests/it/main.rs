@@ -8,7 +8,6 @@
 
 mod config_conformance;
 mod corpus_round_trip;
-mod error_pages;
 mod memcached_conformance;
 mod observed_values;
 mod sentinel_conformance;

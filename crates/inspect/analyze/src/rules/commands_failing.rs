@@ -1,7 +1,7 @@
 //! Detects a command of an application that keeps returning errors when it runs.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_servers::errors::{explain_hint, find};
+use cachewright_servers::errors::{explain_hint, explained_code};
 
 use super::rule;
 use crate::MeasuredNode;
@@ -31,7 +31,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let page = match *command {
         "select" if node.observed()?.is_cluster_enabled => Some("wrong-cluster-mode"),
         "select" => Some("database-out-of-range"),
-        _ => cause.and_then(|code| find(code).into_iter().next()).map(|(page, _)| page),
+        _ => cause.and_then(|code| explained_code(code)),
     };
 
     let command = command.to_uppercase().replace('|', " ");

@@ -1,7 +1,7 @@
 //! Checks that every message that a page in `docs/errors/` explains occurs in a real server's binaries, or in the
 //! recorded errors of client libraries.
 
-use cachewright_servers::errors::{PAGES, client_fragments, fragments, server_fragments};
+use cachewright_explain::errors::{PAGES, client_fragments, fragments, server_fragments};
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::optional;
 
@@ -36,7 +36,7 @@ fn client_errors_lead_to_their_pages() {
     let mut unused: Vec<&str> = PAGES.iter().flat_map(|(_, page)| client_fragments(page)).collect();
     for error in table["error"].as_array().unwrap() {
         let text = error["text"].as_str().unwrap();
-        let pages = cachewright_servers::errors::find(text);
+        let pages = cachewright_explain::errors::find(text);
         assert!(pages.iter().any(|(name, _)| error["page"].as_str() == Some(name)), "{text}");
         unused.retain(|fragment| !text.contains(fragment));
     }
