@@ -24,6 +24,7 @@ pub mod cli;
 use std::path::Path;
 
 pub use cachewright_compile::Compiled;
+use cachewright_compile::MainFile;
 #[doc(inline)]
 pub use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Help, Level, Location, Rule, Sources, Span, Suggestion,
@@ -32,15 +33,14 @@ use cachewright_files::AccessPolicy;
 pub use cachewright_model::{Checked, Model};
 pub use cachewright_platforms::render_all;
 pub use cachewright_render::{Artifact, Layout, RenderError, RenderOptions};
-use cachewright_scan::input::Input;
 
 /// Compiles the spec at `path` with its layers, facts and templates, as `cachewright check` does.
 ///
 /// It reads only files in the spec's repository. Every problem, including an unreadable file, is in
 /// [`Compiled::diagnostics`]. Their text has no secrets, but [`Compiled::sources`] has the files as they are.
 pub fn compile_file(path: impl AsRef<Path>) -> Compiled {
-    let input = Input::spec(path.as_ref(), AccessPolicy::Repository { allowed: &[] });
-    let mut compiled = input.compile(cli::clock::today());
+    let file = MainFile::new(path.as_ref(), AccessPolicy::Repository { allowed: &[] });
+    let mut compiled = file.compile(cli::clock::today());
     compiled.check_rendering();
     compiled
 }

@@ -8,12 +8,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cachewright_change::Risk;
-use cachewright_compile::Compiled;
+use cachewright_compile::{Compiled, MainFile};
 use cachewright_diagnostic::{Rule, closest_match};
 use cachewright_files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
 use cachewright_live::Address;
 pub(super) use cachewright_model::spec::DEFAULT_SPEC;
-use cachewright_scan::input::Input;
 use cachewright_servers::value::parse_duration;
 use clap::parser::ValueSource;
 use clap::{Args, ColorChoice, Command, CommandFactory, Parser, Subcommand, ValueEnum};
@@ -293,7 +292,7 @@ pub(super) struct FileAccessArgs {
 
 impl FileAccessArgs {
     pub(super) fn compile_spec(&self, path: &Path) -> Compiled {
-        Input::spec(path, self.policy()).compile(today())
+        MainFile::new(path, self.policy()).compile(today())
     }
 
     /// The options that another command needs to read the same files.

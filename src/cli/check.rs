@@ -9,13 +9,14 @@ use cachewright_check::report::Inventory;
 use cachewright_check::{CheckOptions, CheckRun, Repeats, check_inputs, fix_inputs};
 use cachewright_compile::Compiled;
 use cachewright_compile::fix::{FixOutcome, FixedDiagnostics};
+use cachewright_compile::save_edits;
 use cachewright_diagnostic::output::ci::{CiFormat, Suite};
 use cachewright_diagnostic::output::json::CheckReport;
 use cachewright_diagnostic::output::{ci, human, repeats};
 use cachewright_diagnostic::{Level, Rule, Tag, pluralize};
 use cachewright_files::{ConfinedReader, Excludes, is_stdin};
 use cachewright_model::sizing::{estimate, report};
-use cachewright_scan::input::{check_command, save_edits};
+use cachewright_scan::input::check_command;
 use cachewright_servers::catalog::Release;
 
 use super::args::{AllowArgs, ExitArgs, FileAccessArgs};

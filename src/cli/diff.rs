@@ -114,11 +114,12 @@ fn compare_files(
         return Ok(output.usage_error(message));
     }
 
-    let (error, invalid_path) = match SpecComparison::new(Some(old.compile(today())), new.compile(today())) {
-        Ok(comparison) => return Ok(print_report(comparison.report(), &args.changes, output)),
-        Err(InvalidSide::Old(error)) => (error, old_path),
-        Err(InvalidSide::New(error)) => (error, new_path),
-    };
+    let (error, invalid_path) =
+        match SpecComparison::new(Some(old.file.compile(today())), new.file.compile(today())) {
+            Ok(comparison) => return Ok(print_report(comparison.report(), &args.changes, output)),
+            Err(InvalidSide::Old(error)) => (error, old_path),
+            Err(InvalidSide::New(error)) => (error, new_path),
+        };
     let exit = print_error(error, output);
     output.eprint(format!("cannot compare {} until the errors above are fixed\n", invalid_path.display()));
     Ok(exit)

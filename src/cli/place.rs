@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::MainFile;
 use cachewright_compile::silence::allow_lints;
 use cachewright_diagnostic::pluralize;
 use cachewright_files::{check_can_overwrite, write_atomic};
 use cachewright_model::Model;
 use cachewright_model::placement::report::{PINS_MARKER, json, pins_layer, table};
-use cachewright_scan::input::Input;
 
 use super::args::{AllowArgs, DEFAULT_SPEC, FileAccessArgs, PlainFormat};
 use super::exit::Exit;
@@ -40,10 +40,10 @@ pub(super) struct PlaceArgs {
 }
 
 pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
-    let input = Input::spec(&args.spec, args.file_access.policy());
+    let file = MainFile::new(&args.spec, args.file_access.policy());
     // Before new pins are written, the old ones are adapted to the hosts and shards that were added or removed.
     let mut compiled =
-        if args.out.is_some() { input.compile_repinned(today()) } else { input.compile(today()) };
+        if args.out.is_some() { file.compile_repinned(today()) } else { file.compile(today()) };
     allow_lints(&mut compiled, &args.allow.rules);
     output.print_diagnostics(&compiled);
     if compiled.diagnostics.has_errors() {

@@ -5,15 +5,14 @@
 
 use std::path::Path;
 
-use cachewright_compile::Compiled;
 use cachewright_compile::silence::allow_lints;
+use cachewright_compile::{Compiled, MainFile};
 use cachewright_diagnostic::Rule;
 use cachewright_files::{LocalSecrets, SecretsFileError};
 use cachewright_model::spec::command_line;
 use cachewright_model::{Checked, Model};
 use cachewright_platforms::render_all;
 use cachewright_render::{Artifact, RenderOptions};
-use cachewright_scan::input::Input;
 use cachewright_up::{Binaries, Deviation, LocalFleet, compile};
 
 use super::args::FileAccessArgs;
@@ -44,7 +43,7 @@ pub(super) struct LoadedSpec {
     pub(super) options: Vec<String>,
     /// The findings from before the rewrite.
     original: Option<Compiled>,
-    input: Input,
+    file: MainFile,
 }
 
 impl LoadedSpec {
@@ -55,17 +54,17 @@ impl LoadedSpec {
         strictness: Strictness<'_>,
         output: &mut Output,
     ) -> Result<Self, Exit> {
-        Self::from_input(Input::spec(path, file_access.policy()), file_access, strictness, output)
+        Self::from_file(MainFile::new(path, file_access.policy()), file_access, strictness, output)
     }
 
-    pub(super) fn from_input(
-        input: Input,
+    pub(super) fn from_file(
+        file: MainFile,
         file_access: &FileAccessArgs,
         strictness: Strictness<'_>,
         output: &mut Output,
     ) -> Result<Self, Exit> {
-        let compiled = input.compile(today());
-        let spec = Self::new(input, compiled, strictness, output)?;
+        let compiled = file.compile(today());
+        let spec = Self::new(file, compiled, strictness, output)?;
         Ok(LoadedSpec { options: file_access.options(), ..spec })
     }
 
@@ -82,7 +81,7 @@ impl LoadedSpec {
 
     /// Takes the checked model out of `compiled`, or prints the findings if `strictness` refuses the spec.
     fn new(
-        input: Input,
+        file: MainFile,
         mut compiled: Compiled,
         strictness: Strictness<'_>,
         output: &mut Output,
@@ -102,7 +101,7 @@ impl LoadedSpec {
                 deviations: Vec::new(),
                 options: Vec::new(),
                 original: None,
-                input,
+                file,
             });
         }
         output.print_diagnostics(&compiled);
@@ -117,8 +116,8 @@ impl LoadedSpec {
         let fleet =
             LocalFleet::new(&self.model.name, self.path()).map_err(|error| output.usage_error(&error))?;
         let rewritten = compile::compile(
-            self.input.name(),
-            &self.input.reader,
+            &self.file.name,
+            &self.file.reader,
             &self.model,
             &self.compiled.diagnostics,
             &fleet,
@@ -142,7 +141,7 @@ impl LoadedSpec {
             deviations: rewritten.deviations,
             options: [self.options, vec!["--local".to_owned()]].concat(),
             original: Some(self.compiled),
-            ..Self::new(self.input, rewritten.compiled, Strictness::AllowLints, output)?
+            ..Self::new(self.file, rewritten.compiled, Strictness::AllowLints, output)?
         })
     }
 
@@ -175,7 +174,7 @@ impl LoadedSpec {
     }
 
     pub(super) fn path(&self) -> &Path {
-        self.input.name()
+        &self.file.name
     }
 
     /// The throw-away secrets of `up` for a rewritten spec, and otherwise the user's own.

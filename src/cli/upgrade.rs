@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use cachewright_compile::save_edits;
 use cachewright_diff::Diff;
 use cachewright_diff::sides::{CompareError, UpgradeRequest};
 use cachewright_files::is_stdin;
-use cachewright_scan::input::{Input, save_edits};
+use cachewright_scan::input::Input;
 use cachewright_servers::catalog::{Engine, Release, VersionRange};
 
 use super::args::{DEFAULT_SPEC, FileAccessArgs};
@@ -79,7 +80,7 @@ fn try_run(args: &UpgradeArgs, output: &mut Output) -> Result<Exit, CompareError
 
     if args.write {
         let edited_files = edited_files.map_err(CompareError::Upgrade)?;
-        if let Err(error) = save_edits(&input.reader, &edited_files) {
+        if let Err(error) = save_edits(&input.file.reader, &edited_files) {
             return Ok(output.usage_error(error));
         }
         for (path, file) in &edited_files {

@@ -118,7 +118,7 @@ fn run_with_urls(args: &DriftArgs, output: &mut Output) -> anyhow::Result<Exit> 
     if !input.is_spec() {
         return without_spec::with_files(args, input.stack, output);
     }
-    Ok(match LoadedSpec::from_input(input, &args.file_access, Strictness::AllowLints, output) {
+    Ok(match LoadedSpec::from_file(input.file, &args.file_access, Strictness::AllowLints, output) {
         Ok(spec) => run_with_spec(args, &spec, output),
         Err(exit) => exit,
     })

@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use cachewright::{Checked, Model, RenderOptions, render_all};
+use cachewright_compile::MainFile;
 use cachewright_files::AccessPolicy;
-use cachewright_scan::input::Input;
 use cachewright_test_fleets::mutations::specs::TODAY;
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::sampling::is_exhaustive;
@@ -41,16 +41,15 @@ impl Rehearsal {
 /// Rewrites a spec as `up` does, and starts nothing. `None` if `up` refuses it.
 fn rehearse(path: &Path) -> Option<Rehearsal> {
     let dir = tempfile::tempdir().unwrap();
-    let input = Input::spec(path, AccessPolicy::Repository { allowed: &[] });
-    let mut compiled = input.compile(TODAY);
+    let file = MainFile::new(path, AccessPolicy::Repository { allowed: &[] });
+    let mut compiled = file.compile(TODAY);
     let declared = compiled.take_checked_model()?;
     // Pretend that every version of the spec is installed, so that the result does not depend on this machine.
     let releases = declared.deployments.iter().map(|deployment| deployment.target.release());
     let binaries = Binaries(releases.map(|release| (release, PathBuf::from("/usr/bin/server"))).collect());
     let fleet = LocalFleet { dir: dir.path().to_owned(), spec: "spec.toml".into() };
     let mut spec =
-        compile(input.name(), &input.reader, &declared, &compiled.diagnostics, &fleet, &binaries, TODAY)
-            .ok()?;
+        compile(&file.name, &file.reader, &declared, &compiled.diagnostics, &fleet, &binaries, TODAY).ok()?;
     let local = spec.compiled.take_checked_model()?;
     Some(Rehearsal { declared, local, deviations: spec.deviations.iter().map(ToString::to_string).collect() })
 }

@@ -1,4 +1,5 @@
-//! Compiles a spec: a path in, a checked model and diagnostics out. The caller supplies the files through a [`FileReader`].
+//! Compiles a spec: a path in, a checked model and diagnostics out. [`MainFile`] reads it from the file system; other
+//! callers supply the files through a [`FileReader`].
 //!
 //! [`compile()`] loads the layers and lowers them (`cachewright-model`), runs the rules and applies `[lints]`
 //! (`cachewright-lint`), and checks the spec's templates. The result is a [`Compiled`], with all mistakes of the spec, once
@@ -43,6 +44,7 @@
 pub mod example;
 pub mod fix;
 mod layer_help;
+mod main_file;
 mod partial_render;
 pub mod silence;
 
@@ -56,6 +58,8 @@ use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
 use cachewright_platforms::{built_in_templates, render_errors};
 use cachewright_render::{RenderError, check_templates};
 use cachewright_servers::catalog::Release;
+
+pub use self::main_file::{MainFile, save_edits};
 
 /// The result of compiling a spec.
 #[derive(Debug, Default)]

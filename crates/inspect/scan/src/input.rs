@@ -3,11 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use cachewright_compile::fix::EditedFile;
-use cachewright_compile::{Compiled, compile, compile_modified, fix};
-use cachewright_diagnostic::Edit;
-use cachewright_files::{AccessPolicy, ConfinedReader, Excludes, FileError, WriteError};
-use cachewright_model::placement::repin;
+use cachewright_compile::{Compiled, MainFile};
+use cachewright_files::{AccessPolicy, ConfinedReader, Excludes, FileError};
 use cachewright_model::spec::Date;
 use cachewright_render::MANIFEST;
 use cachewright_servers::catalog::Release;
@@ -56,29 +53,19 @@ pub enum InputError {
     NoServers { paths: Vec<PathBuf>, title: Option<String> },
 }
 
-/// A spec, or the files of existing servers, with the reader that limits which other files it can refer to.
+/// A spec, or the files of existing servers.
 pub struct Input {
-    name: PathBuf,
-    pub reader: ConfinedReader,
+    pub file: MainFile,
     /// The servers that the input configures. Empty for a spec.
     pub stack: Stack,
 }
 
 impl Input {
-    /// An input that must be a spec. Read errors become diagnostics when it is compiled.
-    pub fn spec(path: &Path, policy: AccessPolicy<'_>) -> Self {
-        Input {
-            name: ConfinedReader::input_name(path).to_owned(),
-            reader: ConfinedReader::for_inputs(&[path], policy),
-            stack: Stack::default(),
-        }
-    }
-
     /// Reads a spec, or the files of servers that are not on a managed service.
     pub fn detect(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, InputError> {
-        let input = Input::spec(path, policy).with_servers()?;
+        let input = Input::read(MainFile::new(path, policy))?;
         if input.stack.servers.is_empty() && !input.is_spec() {
-            return Err(InputError::ManagedService(input.name));
+            return Err(InputError::ManagedService(input.file.name));
         }
         Ok(input)
     }
@@ -87,43 +74,20 @@ impl Input {
     pub fn detect_in_revision(path: &Path, policy: AccessPolicy<'_>) -> Result<Self, InputError> {
         let (reader, name) =
             ConfinedReader::for_revision_or_path(path, policy).map_err(InputError::Revision)?;
-        Input { name, reader, stack: Stack::default() }.with_servers()
+        Input::read(MainFile { name, reader })
     }
 
     /// Reads the servers of the input into `stack`, unless the input is a spec.
-    fn with_servers(mut self) -> Result<Self, InputError> {
-        let paths = [self.name.clone()];
-        let found = discover(&self.reader, &paths, &Excludes::default());
-        if found.named_specs.is_empty() {
-            self.stack = merge_stacks(found, &self.reader, &paths)?;
-        }
-        Ok(self)
-    }
-
-    pub fn name(&self) -> &Path {
-        &self.name
+    fn read(file: MainFile) -> Result<Self, InputError> {
+        let paths = [file.name.clone()];
+        let found = discover(&file.reader, &paths, &Excludes::default());
+        let is_spec = !found.named_specs.is_empty();
+        let stack = if is_spec { Stack::default() } else { merge_stacks(found, &file.reader, &paths)? };
+        Ok(Input { file, stack })
     }
 
     pub fn is_spec(&self) -> bool {
         self.stack.servers.is_empty() && self.stack.caches.is_empty()
-    }
-
-    pub fn compile(&self, today: Date) -> Compiled {
-        compile(&self.name, &self.reader, today)
-    }
-
-    /// Compiles the spec with its pins adapted to added and removed hosts and shards.
-    pub fn compile_repinned(&self, today: Date) -> Compiled {
-        compile_modified(&self.name, &self.reader, today, |spec| {
-            for cluster in spec.redis.iter_mut().chain(spec.valkey.iter_mut()) {
-                repin(&mut cluster.value);
-            }
-        })
-    }
-
-    /// Edits the compiled spec in memory.
-    pub fn edit(&self, compiled: Compiled, edits: &[Edit], today: Date) -> Option<fix::EditedSpec> {
-        fix::edit_and_fix(&self.name, compiled, edits, &self.reader, today)
     }
 }
 
@@ -234,9 +198,4 @@ pub fn check_command(
     let mut loader = Loader::new(&reader);
     let server = ExistingServer::from_command_line(command, &mut loader);
     check_stack(&loader.finish(vec![server]), release, today)
-}
-
-/// Writes edited specs back to the files that they were read from.
-pub fn save_edits(reader: &ConfinedReader, texts: &BTreeMap<PathBuf, EditedFile>) -> Result<(), WriteError> {
-    cachewright_files::rewrite_files(reader, texts.values().map(|text| (&*text.name, &*text.old, &*text.new)))
 }

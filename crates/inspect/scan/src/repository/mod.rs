@@ -45,8 +45,8 @@ impl Input {
     /// The other specs in this input's repository that read `file`, which is a canonical path. The returned paths are
     /// relative to the top of the repository.
     pub fn other_specs_reading(&self, file: &Path, today: Date) -> Vec<PathBuf> {
-        let reader = &self.reader;
-        let own_path = reader.canonical_path(self.name());
+        let reader = &self.file.reader;
+        let own_path = reader.canonical_path(&self.file.name);
         let found = discover(reader, reader.roots(), &Excludes::default());
         let SplitInputs { specs, compiled, .. } = compile_specs(found.found_specs, &[], reader, today);
 

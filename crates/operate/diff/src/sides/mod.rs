@@ -155,7 +155,7 @@ pub struct UpgradePreview {
 impl UpgradeRequest<'_> {
     /// Upgrades a spec in memory, and renders it before and after. No file is written.
     pub fn preview(&self, input: &Input, today: Date) -> Result<UpgradePreview, CompareError> {
-        let compiled = input.compile(today);
+        let compiled = input.file.compile(today);
         let edits = upgrade_edits(&compiled, self.to, self.deployments).map_err(CompareError::Upgrade)?;
         if edits.is_empty() {
             let new = RenderedSpec::ignoring_rules(compiled)?;
@@ -167,7 +167,7 @@ impl UpgradeRequest<'_> {
             });
         }
         let cannot_edit = || CompareError::Upgrade(UpgradeError::CannotEditSpec);
-        let mut edited = input.edit(compiled, &edits, today).ok_or_else(cannot_edit)?;
+        let mut edited = input.file.edit(compiled, &edits, today).ok_or_else(cannot_edit)?;
         let diagnostics = new_diagnostics(&edited.old.diagnostics, &edited.new);
         // A spec with settings that the new version lacks cannot be rendered, so the preview leaves those out.
         let new =
@@ -185,7 +185,7 @@ impl UpgradePreview {
         input: &Input,
         today: Date,
     ) -> Result<BTreeMap<PathBuf, EditedFile>, UpgradeError> {
-        let layers = self.edited_files.iter().filter(|(_, file)| input.name() != &file.name);
+        let layers = self.edited_files.iter().filter(|(_, file)| input.file.name != file.name);
         for (path, layer) in layers {
             if let Some(other) = input.other_specs_reading(path, today).into_iter().next() {
                 return Err(UpgradeError::SharedLayer { layer: layer.name.clone(), other });
