@@ -12,12 +12,13 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
-use cachewright_drift::report::{AppliedBaseline, DriftReport};
-use cachewright_drift::{DriftOptions, DriftTotals, ServiceReport, detect, report};
+use cachewright_drift::report::{AppliedBaseline, ApplySteps, DriftReport};
+use cachewright_drift::{Drift, DriftOptions, DriftTotals, ReportedCaches, ServiceReport, detect, report};
 use cachewright_live::api::ApiClient;
 use cachewright_live::{declared_address, select};
 use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Model};
+use cachewright_plan::Operation;
 use cachewright_scan::input::{Input, read_stack};
 use cachewright_scan::{Stack, stack_from_api};
 
@@ -199,7 +200,7 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
             sources: &baseline.sources,
             diagnostics: &drift.baseline_warnings,
         }),
-        steps: &drift.steps,
+        steps: &apply_steps(model, &drift, output.human_options()),
         deny_expected,
         queried_at,
     };
@@ -212,6 +213,16 @@ fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<E
         return Ok(if totals.unchecked_or_unreadable() > 0 { Exit::Unchecked } else { Exit::Clean });
     }
     Ok(print_report(args, &report, output))
+}
+
+fn apply_steps<'m>(model: &'m Model, drift: &Drift<'m>, options: HumanOptions) -> ApplySteps {
+    let steps = cachewright_plan::for_drift(model, &drift.states, &drift.server_reports);
+    let restarts = steps.iter().filter(|step| matches!(step.operation, Operation::Restart(_)));
+    ApplySteps {
+        human: cachewright_plan::report::human("Steps of `apply`", &steps, options),
+        json: cachewright_plan::report::json(&steps).iter().map(|step| serde_json::json!(step)).collect(),
+        restarted: restarts.map(|step| step.group.clone()).collect(),
+    }
 }
 
 fn print_report(args: &DriftArgs, report: &DriftReport<'_>, output: &mut Output) -> Exit {
@@ -243,12 +254,13 @@ fn read_services(args: &DriftArgs, selected: &[AnyNode<'_>]) -> anyhow::Result<V
             "found no cache in the files of `--aws`: pass the output of `aws elasticache describe-*`"
         );
     }
+    let caches_of = |stack: Stack| ReportedCaches { caches: stack.caches, sources: stack.sources };
     let mut services = Vec::new();
     for platform in selected.iter().map(AnyNode::platform).collect::<BTreeSet<Platform>>() {
         if aws_output.caches.iter().any(|cache| cache.platform == platform) {
-            services.push(ServiceReport { platform, caches: Ok(aws_output.clone()) });
+            services.push(ServiceReport { platform, caches: Ok(caches_of(aws_output.clone())) });
         } else if let Some(client) = ApiClient::from_environment(platform)? {
-            services.push(ServiceReport { platform, caches: stack_from_api(&client) });
+            services.push(ServiceReport { platform, caches: stack_from_api(&client).map(caches_of) });
         }
     }
     Ok(services)

@@ -3,10 +3,8 @@
 //! Both comparisons need a model, which [`Fleet`] builds from a [`Stack`] of server configurations. Those come from the
 //! file, or else from the running servers themselves.
 
-use cachewright_drift::report::DriftReport;
-use cachewright_drift::without_spec::{
-    Comparison, compare_with_files, compare_with_peers, connect_as_files_say,
-};
+use cachewright_drift::report::{ApplySteps, DriftReport};
+use cachewright_drift_url::{Comparison, compare_with_files, compare_with_peers, connect_as_files_say};
 use cachewright_live::PeerSearch;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::Fleet;
@@ -66,7 +64,7 @@ fn print(args: &DriftArgs, fleet: &Fleet, comparison: &Comparison<'_>, output: &
         labels: &comparison.labels,
         version_warnings: &[],
         baseline: None,
-        steps: &[],
+        steps: &ApplySteps::default(),
         deny_expected: args.deny.is_some(),
         queried_at: unix_time(),
     };

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | accepted drift | `baseline/` |
 //! | the reports; the commands that fix a difference | `report/`; `report/fix.rs` |
-//! | the comparison of a server with its own file, or with its peers | `without_spec.rs` |
+//! | the comparison of a server with its own file, or with its peers | the crate `cachewright-drift-url` |
 //! | whether backups fail, or are overdue | `backups.rs` |
 //! | whether the current roles break `survives` | `placement.rs` |
 //! | the warnings about running versions | `versions.rs` |
@@ -20,20 +20,17 @@ pub mod report;
 mod rules;
 mod totals;
 mod versions;
-pub mod without_spec;
 
 use cachewright_change::managed::{Cache, OldSide};
 use cachewright_change::running::{DriftContext, NodeReport};
 use cachewright_change::{Action, Change, ServerCommand};
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources};
 use cachewright_live::shell::renamed;
-use cachewright_live::{ConnectionDetails, Error, FleetAccess, ServiceError, observe};
+use cachewright_live::{ConnectionDetails, Error, FleetAccess, NodeState, ServiceError, observe};
 use cachewright_model::spec::{Date, Platform};
 use cachewright_model::{
     AnyNode, Checked, Deployment, ExistingCache, Model, NoSecrets, Property, lower_cache,
 };
-use cachewright_plan::Step;
-use cachewright_scan::Stack;
 use cachewright_servers::catalog::api::ApiError;
 
 pub use self::totals::DriftTotals;
@@ -50,7 +47,13 @@ pub struct DriftOptions<'a> {
 /// The caches of one platform, or why they could not be read.
 pub struct ServiceReport {
     pub platform: Platform,
-    pub caches: Result<Stack, ApiError>,
+    pub caches: Result<ReportedCaches, ApiError>,
+}
+
+pub struct ReportedCaches {
+    pub caches: Vec<ExistingCache>,
+    /// What the spans of `caches` point into.
+    pub sources: Sources,
 }
 
 /// The result of [`detect`].
@@ -61,8 +64,10 @@ pub struct Drift<'m> {
     pub version_warnings: Vec<Diagnostic>,
     /// Expired or stale entries. Their spans point into the baseline, not the spec.
     pub baseline_warnings: Vec<Diagnostic>,
-    /// What `apply` would do about the differences.
-    pub steps: Vec<Step>,
+    /// What each queried server has answered.
+    pub states: Vec<(AnyNode<'m>, NodeState)>,
+    /// How each of `states` differs from the spec, before a baseline accepts anything. `apply` would start from these.
+    pub server_reports: Vec<NodeReport<'m>>,
 }
 
 /// Queries the selected nodes and compares them with the model. Calls `on_done` as each node finishes.
@@ -82,8 +87,7 @@ pub fn detect<'m>(
         DriftContext { secrets: access.secrets, certificates: None, now: time::OffsetDateTime::now_utc() };
     let mut nodes = cachewright_change::running::compare(model, &states, &context);
     placement::add_changes(model, access, &states, &mut nodes);
-    // This must come before the managed caches are added, because it pairs each report with one of `states`.
-    let steps = cachewright_plan::for_drift(model, &states, &nodes);
+    let server_reports = nodes.clone();
 
     for report in &mut nodes {
         if let Ok(changes) = &mut report.outcome {
@@ -104,11 +108,11 @@ pub fn detect<'m>(
     let version_warnings = versions::version_warnings(model, today, &states);
     let connection_details =
         nodes.iter().map(|report| ConnectionDetails::new(model, &report.node, access)).collect();
-    Drift { nodes, connection_details, version_warnings, baseline_warnings, steps }
+    Drift { nodes, connection_details, version_warnings, baseline_warnings, states, server_reports }
 }
 
 /// A change needs a restart if `rename-command` has disabled its command.
-fn restart_if_disabled(node: &AnyNode<'_>, changes: &mut [Change]) {
+pub fn restart_if_disabled(node: &AnyNode<'_>, changes: &mut [Change]) {
     let is_disabled =
         |command: &ServerCommand| renamed(node, &command.args).first().is_some_and(String::is_empty);
     for change in changes {
@@ -122,10 +126,10 @@ fn restart_if_disabled(node: &AnyNode<'_>, changes: &mut [Change]) {
 fn find_cache<'s>(
     deployment: &Deployment,
     platform: Platform,
-    stack: &'s Stack,
+    caches: &'s [ExistingCache],
 ) -> Result<&'s ExistingCache, ServiceError> {
     let subscription = deployment.spec.managed.as_ref().and_then(|details| details.subscription);
-    let matching = stack.caches.iter().filter(|cache| {
+    let matching = caches.iter().filter(|cache| {
         // The subscription only rules a cache out if both sides state one.
         let is_in_subscription = subscription
             .zip(cache.details.subscription)
@@ -147,12 +151,12 @@ fn find_cache<'s>(
 
 /// Compares a deployment with what the API of its managed service reports.
 fn compare_reported(deployment: &Deployment, report: &ServiceReport) -> Result<Vec<Change>, ServiceError> {
-    let stack = report.caches.as_ref().map_err(Clone::clone)?;
-    let cache = find_cache(deployment, report.platform, stack)?;
+    let ReportedCaches { caches, sources } = report.caches.as_ref().map_err(Clone::clone)?;
+    let cache = find_cache(deployment, report.platform, caches)?;
 
     // Turn the API's report into a deployment, so that both sides have the same form.
     let mut diagnostics = Diagnostics::default();
-    let model = lower_cache(cache, &stack.sources, &mut diagnostics);
+    let model = lower_cache(cache, sources, &mut diagnostics);
     let reported = model.deployments.first().and_then(|reported| Cache::new(reported, &NoSecrets));
     // Lints do not matter here. Any other diagnostic means that the report is invalid.
     let error = diagnostics.iter().find(|diagnostic| !diagnostic.rule.is_lint());

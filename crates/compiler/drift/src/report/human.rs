@@ -14,7 +14,6 @@ use cachewright_diagnostic::pluralize;
 use cachewright_live::PasswordSource;
 use cachewright_live::advice::advice;
 use cachewright_model::AnyNode;
-use cachewright_plan::{Operation, Step};
 
 use super::fix::DriftFix;
 use super::{DriftReport, format_wanted_value};
@@ -48,7 +47,7 @@ pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String 
     }
     write_notes_on_commands(report, &mut page);
     if report.totals().differences > 0 && report.has_spec() {
-        page.text += &cachewright_plan::report::human("Steps of `apply`", report.steps, options);
+        page.text += &report.steps.human;
     }
     write_totals(report, &mut page, options.verbose);
     page.text
@@ -66,9 +65,7 @@ fn write_notes_on_commands(report: &DriftReport<'_>, page: &mut TerminalText) {
             notes.insert("To run the commands, first put the file's `requirepass` into REDISCLI_AUTH.");
         }
         let node = node_report.node;
-        let restarts =
-            |step: &Step| step.group == node.group_dir() && matches!(step.operation, Operation::Restart(_));
-        if node.deployment.is_sentinel() && report.steps.iter().any(restarts) {
+        if node.deployment.is_sentinel() && report.steps.restarted.contains(&node.group_dir()) {
             notes.insert("The commands change a sentinel live. `apply` restarts it instead, because a sentinel reports only some of its settings.");
         }
     }

@@ -22,7 +22,7 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
         spec: &report.model.name,
         asked_at: report.queried_at,
         nodes: (0..report.nodes.len()).map(|index| node(report, index)).collect(),
-        steps: cachewright_plan::report::json(report.steps),
+        steps: &report.steps.json,
         baseline: report.baseline.map(|baseline| BaselineJson {
             file: baseline.name,
             remarks: baseline
@@ -101,7 +101,7 @@ struct DriftDocument<'a> {
     spec: &'a str,
     asked_at: u64,
     nodes: Vec<DriftNodeJson<'a>>,
-    steps: Vec<cachewright_plan::report::StepJson<'a>>,
+    steps: &'a [serde_json::Value],
     baseline: Option<BaselineJson<'a>>,
     summary: DriftSummaryJson,
 }

@@ -9,6 +9,8 @@ mod prometheus;
 mod tests;
 mod usage;
 
+use std::collections::BTreeSet;
+
 use cachewright_change::running::NodeReport;
 use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
 use cachewright_diagnostic::output::ci::CiFormat;
@@ -16,7 +18,6 @@ use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
 use cachewright_diagnostic::{Diagnostic, Sources};
 use cachewright_live::ConnectionDetails;
 use cachewright_model::Model;
-use cachewright_plan::Step;
 
 use crate::DriftTotals;
 
@@ -34,11 +35,22 @@ pub struct DriftReport<'a> {
     /// Warnings about the running versions, which do not count as drift.
     pub version_warnings: &'a [Diagnostic],
     pub baseline: Option<AppliedBaseline<'a>>,
-    pub steps: &'a [Step],
+    pub steps: &'a ApplySteps,
     /// Whether expected changes count as drift.
     pub deny_expected: bool,
     /// When the servers were queried, as a Unix timestamp.
     pub queried_at: u64,
+}
+
+/// What `apply` would do about the differences. The compiler does not know the planner, so the caller supplies this.
+#[derive(Debug, Default)]
+pub struct ApplySteps {
+    /// The section for a terminal, with its heading.
+    pub human: String,
+    /// An object for each step.
+    pub json: Vec<serde_json::Value>,
+    /// The deployments in which a step restarts a node.
+    pub restarted: BTreeSet<String>,
 }
 
 /// How a report without a spec refers to a node.

@@ -193,7 +193,7 @@ impl Fixture {
         let baseline =
             AppliedBaseline { name: "baseline.toml", sources: &sources, diagnostics: &diagnostics };
         let report = DriftReport {
-            steps: &[],
+            steps: &super::ApplySteps::default(),
             model,
             sources: &self.compiled.sources,
             nodes: &reports,

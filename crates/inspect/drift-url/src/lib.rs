@@ -1,4 +1,4 @@
-//! `drift` without a spec. [`compare_with_files`] compares running servers with their config files, Compose services or
+//! `drift --url` without a spec. [`compare_with_files`] compares running servers with their config files, Compose services or
 //! pods. [`compare_with_peers`] compares the nodes of one replication set, cluster or sentinel group with each other.
 //!
 //! Both build a [`Comparison`]. A [`FoundServer`] is a running server, and a [`Fleet`] is a model that was built from other
@@ -10,6 +10,8 @@ use cachewright_change::running::{
 };
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Subject, config};
 use cachewright_diagnostic::quoted_list;
+use cachewright_drift::report::NodeLabel;
+use cachewright_drift::restart_if_disabled;
 use cachewright_live::{
     Address, ConnectionDetails, Credentials, Discovery, FoundServer, NodeState, Observed, PasswordSource,
     Protocol, Seed, renamed_commands,
@@ -30,9 +32,6 @@ use cachewright_servers::names::{
     REPLICA_ANNOUNCE_PORT, REPLICA_PRIORITY, REPLICAOF, REQUIREPASS, SYSLOG_IDENT, TLS_CERT_FILE,
     TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE, TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
 };
-
-use super::report::NodeLabel;
-use super::restart_if_disabled;
 
 /// Settings in which peers are expected to differ: they identify a node, say where it runs, or rank it in a failover.
 const SETTINGS_OF_ONE_NODE: [&str; 35] = [
