@@ -59,9 +59,8 @@
 //! 3. `lower/config.rs` merges profiles, deployment and node.
 //! 4. `lower/derived/` adds what follows from hosts, topology and users.
 //!
-//! An existing server has no spec. [`lower_server`] is the one reader of its lines. It uses the parsers of step 2, and
-//! gives both a model and a [`ServerConfig`]. [`lower_reported`] gives the same for a running server, and
-//! [`lower_cache`] the model of an [`ExistingCache`] of a managed service.
+//! `cachewright-scan` builds the model of a server that has no spec, and takes step 2 from [`setting_parser`].
+//! [`lower_cache`] builds the model of an [`ExistingCache`] of a managed service.
 //!
 //! Once the files parse, one run reports all mistakes. A setting with an error goes into `invalid_settings`, and rules
 //! skip what depends on it. What could not be read of an existing server is an [`Unknown`].
@@ -136,9 +135,7 @@ pub use self::knowledge::Knowledge;
 pub use self::library::{ClientNeed, Library, LibraryData};
 pub use self::listeners::{BIND_SOURCE_ADDR_SINCE, ListenAddress, Listeners, is_wildcard};
 pub use self::lower::{
-    Assumption, DecidingLines, FoundPassword, LineKey, LoweredServer, ReadLines, ReferencePassword, Refusal,
-    ReportedServer, ServerInput, SkipReason, SkippedLine, WrittenOption, lower, lower_cache, lower_layers,
-    lower_reported, lower_server, node_type, service_version,
+    Assumption, lower, lower_cache, lower_layers, node_type, service_version, setting_parser,
 };
 pub use self::managed::{
     CacheResource, ExistingCache, KeyEffect, Managed, OtherKey, ParameterFamily, Persistence, Property,

@@ -3,8 +3,9 @@
 use std::fmt;
 
 use cachewright_diagnostic::{Sources, Span};
-use cachewright_model::{Derivation, LineKey};
+use cachewright_model::Derivation;
 use cachewright_scan::ExistingServer;
+use cachewright_scan::existing::LineKey;
 use cachewright_servers::names::{
     ACLFILE, AUTH_FILE, AUTH_USER, ENABLE_SASL, MASTERUSER, SENTINEL_USER, SSL_VERIFY_MODE, TLS_AUTH_CLIENTS,
 };

@@ -11,7 +11,8 @@ use cachewright_diagnostic::{Sources, Span, Tag, quoted_list};
 use cachewright_model::peers::{Endpoint, Resolver};
 use cachewright_model::runtime::{NetworkMode, Runtime, Storage, Values};
 use cachewright_model::spec::Platform;
-use cachewright_model::{AnyNode, LineKey, is_loopback};
+use cachewright_model::{AnyNode, is_loopback};
+use cachewright_scan::existing::LineKey;
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::image::{ImageReference, official_image};
 use cachewright_servers::names::{

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_model::{AnyNode, Derivation, LineKey, Model, ServerConfig, SettingKey, ValueOrigin};
+use cachewright_model::{AnyNode, Derivation, Model, ServerConfig, SettingKey, ValueOrigin};
 use cachewright_scan::existing::ImportedSecrets;
+use cachewright_scan::existing::LineKey;
 
 use crate::to_spec::SpecDraft;
 

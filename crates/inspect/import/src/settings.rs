@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::Span;
 use cachewright_model::peers::Network;
 use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
-use cachewright_model::{Derivation, LineKey, ReadConfig, UnknownScope};
+use cachewright_model::{Derivation, ReadConfig, UnknownScope};
 use cachewright_scan::ConfigKind;
+use cachewright_scan::existing::LineKey;
 use cachewright_servers::names::{
     ACLFILE, CLUSTER_ENABLED, DIR, INCLUDE, MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSER, REPLICAOF,
     REQUIREPASS,

@@ -9,10 +9,10 @@ use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_model::peers::{Address, Resolver};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{
-    Derivation, LineKey, ServerConfig, SettingKey, SkipReason, SkippedLine, UnknownScope,
-    compare as compare_configs, is_reported,
+    Derivation, ServerConfig, SettingKey, UnknownScope, compare as compare_configs, is_reported,
 };
 use cachewright_scan::ConfigKind;
+use cachewright_scan::existing::{LineKey, SkipReason, SkippedLine};
 use cachewright_scan::server::source_span;
 use cachewright_servers::names::{
     ACLFILE, DIR, INCLUDE, LOADMODULE, LOGFILE, MONITOR, REPLICAOF, REQUIREPASS,

@@ -18,7 +18,7 @@ use crate::spec::{ConfigEntry, ConfigTable, SecretRef};
 
 /// Which `config` table a setting comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ConfigLevel {
+pub enum ConfigLevel {
     Profile,
     Deployment,
     Node,
@@ -36,7 +36,7 @@ impl ConfigLevel {
 
 /// The kind of settings in a `config` table.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum ConfigScope<'a> {
+pub enum ConfigScope<'a> {
     /// Directives of redis.conf.
     Server,
     /// `sentinel` directives of one scope, for the named sentinel set.
@@ -47,12 +47,12 @@ pub(super) enum ConfigScope<'a> {
 
 /// The deployment and target version that a `config` table is validated against.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ConfigContext<'a> {
-    pub(super) owner: Owner<&'a str>,
-    pub(super) target: &'a Target,
-    pub(super) version_span: Span,
-    pub(super) sources: &'a Sources,
-    pub(super) scope: ConfigScope<'a>,
+pub struct ConfigContext<'a> {
+    pub owner: Owner<&'a str>,
+    pub target: &'a Target,
+    pub version_span: Span,
+    pub sources: &'a Sources,
+    pub scope: ConfigScope<'a>,
 }
 
 impl ConfigContext<'_> {
@@ -98,20 +98,20 @@ impl ConfigContext<'_> {
 
 /// The result of merging one or more `config` tables.
 #[derive(Debug, Clone, Default)]
-pub(super) struct MergedConfig {
-    pub(super) settings: Settings,
+pub struct MergedConfig {
+    pub settings: Settings,
     /// Names set with `{ override = … }`, which take precedence over derived values.
     pub(super) forced_settings: Vec<String>,
     /// Names with invalid values.
-    pub(super) invalid_settings: BTreeSet<String>,
+    pub invalid_settings: BTreeSet<String>,
     /// Settings whose value memcached or Sentinel misinterprets. They are still checked for conflicts with other options.
-    pub(super) misread_options: BTreeMap<String, Span>,
+    pub misread_options: BTreeMap<String, Span>,
 }
 
 impl MergedConfig {
     /// Adds a setting, or marks it as invalid if `parsed` is `None`. `overridden_spans` are the places that set it before, oldest
     /// first. For a setting of a node, `parent` has the settings of its deployment.
-    pub(super) fn add(
+    pub fn add(
         &mut self,
         parent: Option<&Settings>,
         level: ConfigLevel,
@@ -159,7 +159,7 @@ impl MergedConfig {
         });
     }
 
-    pub(super) fn requirepass(&self) -> Option<Spanned<SecretRef>> {
+    pub fn requirepass(&self) -> Option<Spanned<SecretRef>> {
         let setting = self.settings.get(REQUIREPASS)?;
         Some(Spanned::new(setting.secret()?.clone(), setting.value_span?))
     }

@@ -196,11 +196,7 @@ fn scalar_text(value: &SpecValue<'_>) -> Option<String> {
 }
 
 /// Reports combinations of options that the oldest or the newest version of the target refuses to start with.
-pub(super) fn report_conflicts(
-    merged: &MergedConfig,
-    context: ConfigContext<'_>,
-    diagnostics: &mut Diagnostics,
-) {
+pub fn report_conflicts(merged: &MergedConfig, context: ConfigContext<'_>, diagnostics: &mut Diagnostics) {
     // The name `config` marks the whole table as unknown, so any option could have any value.
     if merged.invalid_settings.contains("config") {
         return;

@@ -26,7 +26,7 @@ use crate::spec::{
 use crate::topology::{Deployment, Login, Monitor, Node, NodeKind, Tls, Topology};
 use crate::users::{UserInputs, users};
 
-pub(super) const DEFAULT_PORT: u16 = 6379;
+pub(super) const DEFAULT_PORT: u16 = NodeKind::Server.default_port();
 
 /// Lowers every deployment whose engine, version and topology are known.
 pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {

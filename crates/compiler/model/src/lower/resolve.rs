@@ -17,7 +17,7 @@ use super::{directive, memcached_option, sentinel_setting};
 
 /// A catalog entry, with its facts in the newest target version.
 #[derive(Debug, Clone)]
-pub(super) enum ResolvedName {
+pub enum ResolvedName {
     Directive(&'static Directive, &'static DirectiveFacts),
     Sentinel(&'static SentinelDirective, &'static SentinelFacts),
     MemcachedOption(&'static MemcachedOption),
@@ -26,7 +26,7 @@ pub(super) enum ResolvedName {
 }
 
 impl ResolvedName {
-    pub(super) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         match self {
             ResolvedName::Directive(_, facts) => facts.name,
             ResolvedName::Sentinel(_, facts) => facts.name,
@@ -42,7 +42,7 @@ impl ResolvedName {
         }
     }
 
-    pub(super) fn is_secret(&self) -> bool {
+    pub fn is_secret(&self) -> bool {
         match self {
             ResolvedName::Directive(directive, _) => directive.secret,
             ResolvedName::Sentinel(directive, _) => directive.secret,
@@ -52,7 +52,7 @@ impl ResolvedName {
 }
 
 /// Resolves a key. If the target has no such setting, reports it and returns the name to mark as invalid.
-pub(super) fn resolve(
+pub fn resolve(
     name: &Spanned<String>,
     context: ConfigContext<'_>,
     diagnostics: &mut Diagnostics,

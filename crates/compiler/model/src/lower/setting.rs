@@ -40,8 +40,8 @@ fn unwrap_override(entry: &ConfigEntry) -> (&RawNode, bool) {
 
 /// The parsed value of a setting, and what was noticed about it.
 #[derive(Debug)]
-pub(super) struct ParsedEntry {
-    pub(super) value: SettingValue,
+pub struct ParsedEntry {
+    pub value: SettingValue,
     /// Whether it was written as `{ override = … }`.
     pub(super) is_override: bool,
     /// The value was reported as probably unintended, so diagnostics that depend on it are suppressed.
@@ -51,7 +51,7 @@ pub(super) struct ParsedEntry {
 }
 
 impl ParsedEntry {
-    pub(super) fn new(value: SettingValue) -> Self {
+    pub fn new(value: SettingValue) -> Self {
         ParsedEntry { value, is_override: false, is_suspect: false, misread_span: None }
     }
 }
@@ -97,7 +97,7 @@ pub(super) fn parse_entry(
 }
 
 /// Parses a scalar or a list. Returns `None` after reporting an invalid value.
-pub(super) fn parse_value(
+pub fn parse_value(
     raw: &RawSetting<'_>,
     resolved: &ResolvedName,
     written: &SpecValue<'_>,
@@ -125,7 +125,7 @@ pub(super) fn parse_value(
 }
 
 /// Parses the arguments of each line of a directive. Returns `None` after reporting an invalid value.
-pub(super) fn parse_lines(
+pub fn parse_lines(
     raw: &RawSetting<'_>,
     resolved: &ResolvedName,
     lines: &[Vec<Vec<u8>>],
@@ -186,15 +186,15 @@ fn verbatim_arg(value: &SpecValue<'_>) -> String {
 
 /// Where and how a setting is written, for messages about its value.
 #[derive(Clone, Copy)]
-pub(super) struct RawSetting<'a> {
-    pub(super) name: &'a Spanned<String>,
+pub struct RawSetting<'a> {
+    pub name: &'a Spanned<String>,
     /// The span of the value.
-    pub(super) span: Span,
+    pub span: Span,
     /// The span of each list item or line, if it has any.
-    pub(super) line_spans: &'a [Span],
+    pub line_spans: &'a [Span],
     /// The text of the value, or of each item or line, in which placeholders are looked for.
-    pub(super) texts: &'a [String],
-    pub(super) context: ConfigContext<'a>,
+    pub texts: &'a [String],
+    pub context: ConfigContext<'a>,
 }
 
 impl<'a> RawSetting<'a> {

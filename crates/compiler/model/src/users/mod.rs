@@ -13,7 +13,6 @@ mod accounts;
 mod derived;
 mod dialect;
 mod difference;
-mod existing;
 mod keyspaces;
 mod permissions;
 mod problem;
@@ -32,11 +31,11 @@ use self::derived::observer_rules;
 pub use self::derived::{replication_rules, sentinel_rules};
 pub use self::dialect::AclDialect;
 pub use self::difference::{AccessDifference, UserDifference, compare_users};
-pub(crate) use self::existing::{existing_users, reported_users};
 pub use self::keyspaces::RequiredPermissions;
 pub(crate) use self::keyspaces::existing_commands;
 pub use self::permissions::{AclSelector, Permissions, evaluate_rules};
 pub use self::problem::AclRuleError;
+pub use self::rules::{RuleContext, keep_valid};
 pub use self::validate::{password_hash, validate_rules};
 use super::backup::{BACKUP_USER, Backup};
 use super::keyspace::{Grant, Keyspace};
@@ -268,7 +267,7 @@ pub(crate) fn sentinel_users(
 
 /// The default user as it is without an ACL file. It must be in the file, because otherwise the server leaves it
 /// open, even with `requirepass` (measured from 6.0.20 to 9.1.2).
-fn builtin_default_user(target: &Target, requirepass: Option<&Spanned<SecretRef>>, span: Span) -> User {
+pub fn builtin_default_user(target: &Target, requirepass: Option<&Spanned<SecretRef>>, span: Span) -> User {
     let mut rules = vec![AclRule::On];
     let passwords: Vec<_> = requirepass.map(plain_password).into_iter().collect();
     if passwords.is_empty() {

@@ -61,18 +61,18 @@ pub(super) fn parse_and_validate(
 
 /// What decides whether a server accepts a rule.
 #[derive(Clone, Copy)]
-pub(super) struct RuleContext<'a> {
-    pub(super) target: &'a Target,
+pub struct RuleContext<'a> {
+    pub target: &'a Target,
     /// Whether it runs on a managed service, which has modules built in.
-    pub(super) is_managed: bool,
-    pub(super) all_channels_by_default: bool,
+    pub is_managed: bool,
+    pub all_channels_by_default: bool,
 }
 
 /// Returns the rules that the server accepts, and reports the others. `to_span` maps a rule's offsets to its file.
 ///
 /// A rule with an unknown name is kept if a module may add that name. It is also kept, and reported as unverified, if
 /// the version is newer than our catalog of commands.
-pub(super) fn keep_valid(
+pub fn keep_valid(
     mut parsed_rules: Vec<SpannedRule>,
     user: &str,
     context: RuleContext<'_>,

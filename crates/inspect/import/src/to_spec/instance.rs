@@ -12,10 +12,9 @@ use cachewright_model::runtime::PortScope;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::spec::{HostPort, Platform};
 use cachewright_model::users::compare_users;
-use cachewright_model::{
-    ConfigValue, Deployment, LineKey, ReadConfig, ReadLines, Refusal, ServerConfig, SettingKey, User,
-};
+use cachewright_model::{ConfigValue, Deployment, ReadConfig, ServerConfig, SettingKey, User};
 use cachewright_scan::existing::{ImportedSecrets, Lowered, Restriction, read_server, restrict};
+use cachewright_scan::existing::{LineKey, ReadLines, Refusal};
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{

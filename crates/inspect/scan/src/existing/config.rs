@@ -7,14 +7,15 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{Provenance, Sources};
 use cachewright_model::spec::secrets::{is_number_or_boolean, is_tuning, may_hold_secret};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, DecidingLines, LineKey, NodeKind, ReadConfig, ReadLines, ServerConfig,
-    SettingKey, UnknownScope, UnknownValue, ValueOrigin,
+    ConfigEntry, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingKey, UnknownScope, UnknownValue,
+    ValueOrigin,
 };
 use cachewright_servers::catalog::{Modules, Target};
 use cachewright_servers::names::{DIR, INCLUDE, LOADMODULE, RENAME_COMMAND, SAVE};
 use cachewright_servers::value::{SavePoint, Value};
 
 use super::lower::{Lowered, read_server};
+use super::{DecidingLines, LineKey, ReadLines};
 use crate::ExistingServer;
 use crate::existing::ImportedSecrets;
 

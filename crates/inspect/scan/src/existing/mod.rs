@@ -33,7 +33,10 @@ use cachewright_servers::catalog::Release;
 
 pub use self::config::{Restriction, absolute_dir, restrict};
 pub use self::fleet::{Fleet, FleetError, FleetMember};
-pub use self::lower::{Lowered, read_server};
+pub use self::lower::{
+    DecidingLines, FoundPassword, LineKey, Lowered, ReadLines, Refusal, ReportedServer, SkipReason,
+    SkippedLine, WrittenOption, read_server,
+};
 use self::peers::PeerGaps;
 pub use self::release::{stated_release, substitute, target_for_import};
 pub use self::secrets::ImportedSecrets;

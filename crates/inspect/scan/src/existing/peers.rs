@@ -12,12 +12,12 @@ use cachewright_lint::{apply_lints, check, refusing_peers};
 use cachewright_model::peers::{Peer, Peers};
 use cachewright_model::spec::Date;
 use cachewright_model::users::password_hash;
-use cachewright_model::{Model, ReportedServer, Unknown};
+use cachewright_model::{Model, Unknown};
 use cachewright_servers::names::{
     ACLFILE, BIND, MONITOR, MYID, PROTECTED_MODE, REPLICAOF, REQUIREPASS, USER,
 };
 
-use super::{Copies, declared_replicas};
+use super::{Copies, ReportedServer, declared_replicas};
 use crate::{ExistingServer, Stack};
 
 /// Rules compare servers in pairs. Identical pods count once.

@@ -12,9 +12,10 @@ use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_model::spec::secrets::may_hold_secret;
 use cachewright_model::spec::{SecretRef, is_env_var, is_reserved_variable};
 use cachewright_model::users::password_hash;
-use cachewright_model::{FoundPassword, Secret, SecretSource, UnknownScope};
+use cachewright_model::{Secret, SecretSource, UnknownScope};
 use regex::Regex;
 
+use super::FoundPassword;
 use crate::ExistingServer;
 use crate::conceal::PublicWords;
 use crate::process::Environment;

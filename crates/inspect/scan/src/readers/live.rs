@@ -11,8 +11,8 @@ use cachewright_live::{Address, NodeState, Observed, RequestError, SentinelState
 use cachewright_model::spec::Purpose;
 use cachewright_model::users::{DEFAULT_USER, Users, compare_users};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, ReadConfig, ReportedServer, ServerConfig, SettingKey, Unknown, UnknownScope,
-    UnknownValue, ValueOrigin, peers,
+    ConfigEntry, ConfigValue, ReadConfig, ServerConfig, SettingKey, Unknown, UnknownScope, UnknownValue,
+    ValueOrigin, peers,
 };
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{
@@ -23,6 +23,7 @@ use cachewright_servers::names::{
 };
 use cachewright_servers::value::{PrimaryAddress, Value};
 
+use crate::existing::ReportedServer;
 use crate::running::LiveImportError;
 use crate::{ConfigKind, ExistingServer, Stack};
 

@@ -1,7 +1,6 @@
 //! memcached's arguments: a command line, Debian's memcached.conf, or the variables of a sysconfig file.
 
 use cachewright_diagnostic::{SourceId, Span, Spanned};
-use cachewright_model::WrittenOption;
 use cachewright_servers::catalog::memcached::{MemcachedOption, OptionFacts, OptionSyntax};
 use cachewright_servers::catalog::{Version, memcached};
 use cachewright_servers::names::EXTENDED;
@@ -13,6 +12,7 @@ use cachewright_servers::text::memcached_conf::MemcachedConfFile;
 use cachewright_servers::text::{ByteRange, SyntaxErrorKind, Word};
 use cachewright_servers::value::TRIMS_VALUES_SINCE;
 
+use crate::existing::WrittenOption;
 use crate::server::source_span;
 
 /// Sysconfig variables, and the options that the systemd unit passes them to.

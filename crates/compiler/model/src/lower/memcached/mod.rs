@@ -21,8 +21,6 @@ use crate::settings::Setting;
 use crate::spec::MemcachedSpec;
 use crate::topology::{Deployment, Host, Node, NodeKind};
 
-pub(super) const DEFAULT_PORT: u16 = 11211;
-
 /// Lowers every deployment whose version is known.
 pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
     let spec = lowering.spec;
@@ -50,7 +48,8 @@ fn deployment(
     // Look up names even if the version is unknown, so that their hosts count as used.
     let bare_nodes = spec.hosts.as_ref().map(|hosts| {
         report_no_hosts(lowering, name, hosts);
-        let bare_nodes = bare_nodes(lowering, &hosts.value, spec.port, DEFAULT_PORT, &spec.nodes);
+        let bare_nodes =
+            bare_nodes(lowering, &hosts.value, spec.port, NodeKind::Memcached.default_port(), &spec.nodes);
         let all_nodes_resolved = bare_nodes.len() == hosts.value.len();
         (bare_nodes, all_nodes_resolved)
     });

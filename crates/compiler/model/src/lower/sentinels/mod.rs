@@ -35,8 +35,6 @@ use crate::users::{DEFAULT_USER, sentinel_users};
 use crate::{Setting, SettingValue};
 use cachewright_servers::catalog::Target;
 
-pub(super) const DEFAULT_PORT: u16 = 26379;
-
 /// Lowers every sentinel set whose version is known, and completes the settings of the monitored deployments.
 pub(super) fn lower_sentinel_sets(
     lowering: &mut Lowering<'_>,
@@ -75,7 +73,8 @@ fn lower_sentinel_set(
     // Look up hosts even if the version is unknown, so that they count as used.
     let bare_nodes = spec.hosts.as_ref().map(|hosts| {
         report_no_hosts(lowering, name, hosts);
-        let bare_nodes = bare_nodes(lowering, &hosts.value, spec.port, DEFAULT_PORT, &spec.nodes);
+        let bare_nodes =
+            bare_nodes(lowering, &hosts.value, spec.port, NodeKind::Sentinel.default_port(), &spec.nodes);
         let all_hosts_resolved = bare_nodes.len() == hosts.value.len();
         (bare_nodes, all_hosts_resolved)
     });

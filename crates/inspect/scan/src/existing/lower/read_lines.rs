@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::Span;
+use cachewright_model::SettingKey;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::USER;
 use cachewright_servers::value::Value;
-
-use crate::SettingKey;
-use crate::users::DEFAULT_USER;
 
 /// The lines of one server's configuration, split into those that take effect and those that do not.
 #[derive(Debug, Clone, Default)]

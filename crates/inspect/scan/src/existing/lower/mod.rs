@@ -1,19 +1,26 @@
-//! Hands the lines or the report of one existing server to the model's reader. `check`, `diff` and `import` all
-//! start here.
+//! Builds the model of one existing server, from its lines (`written`) or from what it reports (`reported`). `check`,
+//! `diff` and `import` all start here.
+
+mod read_lines;
+mod reported;
+mod users;
+mod written;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Sources, Span, Spanned, builtin};
 use cachewright_model::spec::Survives;
-use cachewright_model::{
-    FoundPassword, LoweredServer, Model, NodeKind, ReadLines, ServerConfig, ServerInput, SkipReason,
-    SkippedLine, UnknownScope, lower_reported, lower_server,
-};
+use cachewright_model::{Model, NodeKind, ServerConfig, UnknownScope};
 use cachewright_servers::catalog::{Build, Engine, Modules, Release, Target, Version, module};
 use cachewright_servers::names::LOADMODULE;
 use cachewright_servers::text::SyntaxErrorKind;
 
+pub use self::read_lines::{DecidingLines, LineKey, ReadLines, Refusal, SkipReason, SkippedLine};
+pub use self::reported::ReportedServer;
+use self::reported::lower_reported;
+pub use self::written::{FoundPassword, WrittenOption};
+use self::written::{LoweredServer, ServerInput, lower_server};
 use super::server::ServerCheck;
 use crate::existing::ImportedSecrets;
 use crate::server::{source_span, written_options};

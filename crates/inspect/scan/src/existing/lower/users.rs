@@ -6,21 +6,21 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostics, SourceId, Sources, Span, Spanned};
+use cachewright_model::spec::{SecretRef, UserPassword};
+use cachewright_model::users::{DEFAULT_USER, RuleContext, builtin_default_user, keep_valid, password_hash};
+use cachewright_model::{Deployment, ServerConfig, User};
 use cachewright_servers::names::REQUIREPASS;
 use cachewright_servers::secret::Secret;
 use cachewright_servers::text::ByteRange;
 use cachewright_servers::text::acl::{AclRule, AclUser};
 
-use super::rules::{RuleContext, keep_valid};
-use super::{DEFAULT_USER, builtin_default_user, password_hash};
-use crate::spec::{SecretRef, UserPassword};
-use crate::{Deployment, FoundPassword, ReferencePassword, ServerConfig, User};
+use super::written::{FoundPassword, ReferencePassword};
 
 /// The users by name, including `default`; empty if none are declared. Rules that the server rejects are reported and
 /// left out.
 ///
 /// If `default` is not declared, it gets the password `requirepass`, and `fallback_span` as its location.
-pub(crate) fn existing_users(
+pub(super) fn existing_users(
     deployment: &Deployment,
     declared: &[(SourceId, AclUser)],
     requirepass: Option<&Spanned<SecretRef>>,
@@ -53,7 +53,7 @@ pub(crate) fn existing_users(
 }
 
 /// The users of a running server that have these names.
-pub(crate) fn reported_users(
+pub(super) fn reported_users(
     config: &ServerConfig,
     names: &[Spanned<String>],
     reference: &mut ReferencePassword<'_>,

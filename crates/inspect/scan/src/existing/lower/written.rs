@@ -15,6 +15,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostics, Owner, SourceId, Sources, Span, Spanned};
+use cachewright_model::setting_parser::{
+    ConfigContext, ConfigLevel, ConfigScope, MergedConfig, ParsedEntry, RawSetting, parse_lines, parse_value,
+    report_conflicts, resolve,
+};
+use cachewright_model::spec::secrets::may_hold_secret;
+use cachewright_model::spec::{HostSpec, Platform, SecretRef};
+use cachewright_model::users::{Users, UsersOrigin};
+use cachewright_model::{
+    ConfigEntry, ConfigValue, Deployment, Host, HostId, Model, Monitor, Node, NodeId, NodeKind, Origin,
+    ReadConfig, Secret, ServerConfig, Setting, SettingKey, SettingValue, Settings, Topology, UnknownValue,
+    ValueOrigin,
+};
 use cachewright_servers::catalog::memcached::OptionValue;
 use cachewright_servers::catalog::sentinel::{SentinelRepeat, SentinelScope};
 use cachewright_servers::catalog::{Directive, RepeatBehavior, SettingOwner, Target};
@@ -26,26 +38,15 @@ use cachewright_servers::value::{
 };
 use cachewright_servers::{catalog, text};
 
-use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig};
 use super::read_lines::{DecidingLines, LineKey, ReadLines, Refusal, SkipReason, SkippedLine};
-use super::resolve::resolve;
-use super::setting::{ParsedEntry, RawSetting, parse_lines, parse_value};
-use super::{memcached, memcached_option, redis, sentinels};
-use crate::spec::secrets::may_hold_secret;
-use crate::spec::{HostSpec, Platform, SecretRef};
-use crate::users::{Users, UsersOrigin, existing_users};
-use crate::{
-    ConfigEntry, ConfigValue, Deployment, Host, HostId, Model, Monitor, Node, NodeId, NodeKind, Origin,
-    ReadConfig, Secret, ServerConfig, Setting, SettingKey, SettingValue, Settings, Topology, UnknownValue,
-    ValueOrigin,
-};
+use super::users::existing_users;
 
 /// The name and address of the host. A configuration file does not say where it runs.
 const HOST: &str = "server";
 
 /// What one existing server reads at startup.
 #[derive(Debug)]
-pub struct ServerInput<'a> {
+pub(super) struct ServerInput<'a> {
     pub kind: NodeKind,
     pub name: Spanned<String>,
     pub target: Target,
@@ -88,11 +89,11 @@ pub struct FoundPassword<'a> {
 }
 
 /// Replaces a password with a reference. Equal passwords must get equal references.
-pub type ReferencePassword<'a> = dyn FnMut(FoundPassword<'_>) -> SecretRef + 'a;
+pub(super) type ReferencePassword<'a> = dyn FnMut(FoundPassword<'_>) -> SecretRef + 'a;
 
 /// One existing server, from its files or from its own report.
 #[derive(Debug, Clone)]
-pub struct LoweredServer {
+pub(super) struct LoweredServer {
     /// The last deployment of the model has the server as its only node. For a sentinel, the model also has a
     /// deployment for each monitored primary, of which only the address is known.
     ///
@@ -107,7 +108,7 @@ pub struct LoweredServer {
 ///
 /// Reports mistakes in the values that take effect. Lines that are overridden or have the wrong number of arguments are
 /// not reported: `cachewright-lint` validates whole files.
-pub fn lower_server(
+pub(super) fn lower_server(
     input: &ServerInput<'_>,
     sources: &Sources,
     reference: &mut ReferencePassword<'_>,
@@ -151,14 +152,10 @@ pub fn lower_server(
 
 /// Gives the deployment of an existing server its one node, with these settings.
 pub(super) fn add_own_node(model: &mut Model, deployment: &mut Deployment, settings: Settings, start: Span) {
-    let port = match deployment.kind {
-        NodeKind::Server => redis::DEFAULT_PORT,
-        NodeKind::Sentinel => sentinels::DEFAULT_PORT,
-        NodeKind::Memcached => {
-            let written = settings.get(PORT).and_then(|port| port.first_arg()?.parse().ok());
-            written.unwrap_or(memcached::DEFAULT_PORT)
-        }
-    };
+    let mut port = deployment.kind.default_port();
+    if deployment.is_memcached() {
+        port = settings.get(PORT).and_then(|port| port.first_arg()?.parse().ok()).unwrap_or(port);
+    }
     let host = Spanned::new(HOST.to_owned(), start);
     let mut node = add_node(model, host.clone(), host, port);
     if deployment.is_memcached() {
@@ -679,7 +676,7 @@ impl<'a> Reader<'a, '_> {
             let words = effective.iter().map(|option| option.words()).collect();
             self.record(key, spans, words, meaning);
         }
-        memcached_option::report_conflicts(&merged, context, self.diagnostics);
+        report_conflicts(&merged, context, self.diagnostics);
         merged
     }
 

@@ -4,17 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Span, Spanned};
+use cachewright_model::{
+    ConfigEntry, ConfigValue, Deployment, Model, Monitor, NodeKind, Origin, ServerConfig, Setting,
+    SettingKey, SettingValue, Settings,
+};
 use cachewright_servers::catalog::{self, RepeatBehavior, Target};
 use cachewright_servers::names::MONITOR;
 use cachewright_servers::value::Value;
 
-use super::existing::{FoundPassword, LoweredServer, ReferencePassword, add_own_node, monitored_primary};
 use super::read_lines::{DecidingLines, LineKey, ReadLines};
-use crate::users::reported_users;
-use crate::{
-    ConfigEntry, ConfigValue, Deployment, Model, Monitor, NodeKind, Origin, ServerConfig, Setting,
-    SettingKey, SettingValue, Settings,
-};
+use super::users::reported_users;
+use super::written::{FoundPassword, LoweredServer, ReferencePassword, add_own_node, monitored_primary};
 
 /// What a running server would have to be configured with.
 #[derive(Debug, Clone)]
@@ -31,7 +31,7 @@ pub struct ReportedServer {
 ///
 /// The result has the same shape as for a configuration file. Each setting counts as one line, and is stored in one of
 /// three places: on the node, among the global `sentinel` directives, or with the primary that it is about.
-pub fn lower_reported(
+pub(super) fn lower_reported(
     server: &ReportedServer,
     name: Spanned<String>,
     target: Target,
