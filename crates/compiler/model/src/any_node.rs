@@ -1,6 +1,4 @@
 //! [`AnyNode`]: a server, sentinel or memcached node together with its deployment, and how to find one by name.
-//!
-//! A *group* is the deployment of a node, in methods that treat a set of sentinels like any other deployment.
 
 use cachewright_diagnostic::{Owner, Spanned, closest_match};
 use cachewright_servers::catalog::Target;

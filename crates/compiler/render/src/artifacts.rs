@@ -1,7 +1,7 @@
 //! Renders the `[artifacts]` of a spec from custom templates: for each node, for each deployment, or once.
 //!
 //! An artifact's scope is its `per` key, where `architecture` means once for the whole spec; such an artifact is
-//! *global*. A *group* is a deployment or a sentinel set.
+//! *global*.
 
 use cachewright_model::CustomArtifact;
 use cachewright_model::spec::ArtifactScope;

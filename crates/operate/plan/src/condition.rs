@@ -1,6 +1,6 @@
 //! The conditions that must hold before and after a step, and their checks against the observed state of a group.
 //!
-//! A *group* is a deployment or a sentinel set. Its *declared* members are those in the spec, and its *watchers* are
+//! The *declared* members of a group are those in the spec, and its *watchers* are
 //! the sentinels that monitor it. A *view* is what one sentinel or cluster node reports about the others.
 
 use std::collections::BTreeSet;

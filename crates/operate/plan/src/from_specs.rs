@@ -32,7 +32,7 @@ pub struct DiffSide<'m> {
 pub fn for_diff(old: DiffSide<'_>, new: DiffSide<'_>) -> Vec<Step> {
     let mut servers = before_edit(old, new);
     let steps = plan(&groups(new.model, &servers), &Goal::Everything);
-    if add_heirs(new.model, &mut servers, &steps) {
+    if add_successors(new.model, &mut servers, &steps) {
         plan(&groups(new.model, &servers), &Goal::Everything)
     } else {
         steps
@@ -41,26 +41,26 @@ pub fn for_diff(old: DiffSide<'_>, new: DiffSide<'_>) -> Vec<Step> {
 
 /// Compares each leaving server with the nodes that take over from it in these steps, which gives the risks of those
 /// steps. Returns whether any comparison was missing. All pairs would take minutes for a large cluster.
-fn add_heirs<'m>(model: &'m Model, servers: &mut [ObservedNode<'m>], steps: &[Step]) -> bool {
+fn add_successors<'m>(model: &'m Model, servers: &mut [ObservedNode<'m>], steps: &[Step]) -> bool {
     let mut has_added = false;
     for step in steps {
         if let Operation::SwitchOver { from, .. } | Operation::MoveSlots { from, .. } = &step.operation
             && let Some(server) =
                 servers.iter_mut().find(|server| server.group == step.group && server.name == *from)
-            && let Some(&(first, _)) = server.heirs.first()
-            && let Some(heir) = nodes(first.deployment).find(|node| node.id().0 == step.nodes[0])
-            && server.heirs.iter().all(|(known, _)| known.id() != heir.id())
+            && let Some(&(first, _)) = server.successors.first()
+            && let Some(successor) = nodes(first.deployment).find(|node| node.id().0 == step.nodes[0])
+            && server.successors.iter().all(|(known, _)| known.id() != successor.id())
         {
-            add_heir(model, server, heir);
+            add_successor(model, server, successor);
             has_added = true;
         }
     }
     has_added
 }
 
-fn add_heir<'m>(model: &Model, server: &mut ObservedNode<'m>, heir: AnyNode<'m>) {
+fn add_successor<'m>(model: &Model, server: &mut ObservedNode<'m>, successor: AnyNode<'m>) {
     // With an error, the two are different kinds of servers, and nothing passes between them.
-    server.heirs.extend(compare(model, &server.state, &heir).map(|changes| (heir, changes)));
+    server.successors.extend(compare(model, &server.state, &successor).map(|changes| (successor, changes)));
 }
 
 fn compare(model: &Model, state: &NodeState, node: &AnyNode<'_>) -> Result<Vec<Change>, Error> {
@@ -211,10 +211,10 @@ impl<'m> Edit<'m> {
         {
             server.versions = Some(old.target().versions);
             server.state = state;
-            // For a cluster, `add_heirs` has the others.
+            // For a cluster, `add_successors` has the others.
             let count = if deployment.in_cluster() { 1 } else { deployment.nodes.len() };
-            for heir in nodes(deployment).take(count) {
-                add_heir(self.new, &mut server, heir);
+            for successor in nodes(deployment).take(count) {
+                add_successor(self.new, &mut server, successor);
             }
         }
         server

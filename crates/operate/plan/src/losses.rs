@@ -12,7 +12,7 @@
 //! (`shiftReplicationId` and `clearReplicationId2` in replication.c).
 //!
 //! Each observation is compared with the last `Sighting` of the server. An unplanned change opens an `Incident`, which
-//! ends the `Term` of a primary. Later observations look for its *heir*, the primary that continues its replication
+//! ends the `Term` of a primary. Later observations look for its *successor*, the primary that continues its replication
 //! history. [`LossDetector::losses`] reports the incidents that fit neither case above.
 
 use std::collections::BTreeMap;
@@ -44,13 +44,13 @@ enum Event {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Evidence {
     #[error(
-        "{heir} became the primary while it was {bytes} bytes behind the replication offset of {primary}"
+        "{successor} became the primary while it was {bytes} bytes behind the replication offset of {primary}"
     )]
-    Behind { primary: String, heir: String, bytes: u64 },
+    Behind { primary: String, successor: String, bytes: u64 },
     #[error(
-        "keys changed during the run, and nothing shows that the last writes to {primary} have reached {heir}"
+        "keys changed during the run, and nothing shows that the last writes to {primary} have reached {successor}"
     )]
-    Written { primary: String, heir: String },
+    Written { primary: String, successor: String },
     #[error("{0} had keys, and no server was seen to take over with its data")]
     NotContinued(String),
     #[error("the previous primary could not be read, and may have taken writes meanwhile")]
@@ -99,12 +99,12 @@ impl Process {
         Process { name: member.name.clone(), run_id: member.data.run_id.clone() }
     }
 
-    /// Whether this process still runs, and has the same replication IDs as `heir`.
-    fn shares_history_with(&self, heir: &Member, group: &Group) -> bool {
+    /// Whether this process still runs, and has the same replication IDs as `successor`.
+    fn shares_history_with(&self, successor: &Member, group: &Group) -> bool {
         group.member(&self.name).is_some_and(|member| {
             has_answered(member)
                 && member.data.run_id == self.run_id
-                && member.data.history == heir.data.history
+                && member.data.history == successor.data.history
         })
     }
 }
@@ -117,7 +117,7 @@ struct Incident {
     /// The term that the event has ended. `None` if we have not seen that primary.
     term: Option<Term>,
     /// The server that has continued the term's history as a primary, and the offset at which it took over.
-    heir: Option<(String, u64)>,
+    successor: Option<(String, u64)>,
     /// Whether the old primary has stopped answering, and so may still take writes.
     is_primary_silent: bool,
     /// Whether the old primary and all of its replicas have gone on without a restart or a full sync.
@@ -237,7 +237,7 @@ impl History {
                 node: member.name.clone(),
                 event,
                 term: old_primary.and_then(|name| self.terms.get(name)).cloned(),
-                heir: None,
+                successor: None,
                 is_primary_silent: false,
                 is_handed_over: false,
             });
@@ -299,19 +299,20 @@ impl Incident {
         self.is_primary_silent = term.id.is_some() && matches!(status, Some(Status::Unresponsive(_)));
 
         let mut primaries = group.members.iter().filter(|member| has_answered(member) && member.is_primary());
-        let heir = match &term.id {
+        let successor = match &term.id {
             // A promoted replica keeps the ID of its old primary as its previous one.
             Some(id) => primaries.find(|member| member.data.history.get(1) == Some(id)),
             // The old primary was stopped before the run, so there is no ID to look for.
             None => primaries.find(|member| member.name == self.node),
         };
-        let Some(heir) = heir else { return };
-        if self.heir.is_none() {
-            self.heir = heir.data.takeover_offset.map(|offset| (heir.name.clone(), offset));
+        let Some(successor) = successor else { return };
+        if self.successor.is_none() {
+            self.successor = successor.data.takeover_offset.map(|offset| (successor.name.clone(), offset));
         }
-        // A partial sync is refused if the old primary has any write that its heir lacks. The replicas count too: one of
+        // A partial sync is refused if the old primary has any write that its successor lacks. The replicas count too: one of
         // them may have been the primary in between.
-        self.is_handed_over |= term.processes.iter().all(|process| process.shares_history_with(heir, group));
+        self.is_handed_over |=
+            term.processes.iter().all(|process| process.shares_history_with(successor, group));
     }
 
     /// `None` if the observations show that nothing was lost, or that nothing was written.
@@ -324,18 +325,18 @@ impl Incident {
         let was_running = term.id.is_some();
         // A server that was stopped before the run has acknowledged nothing during it.
         let keys_changed = keys_changed && was_running;
-        let Some((heir, takeover_offset)) = self.heir.clone() else {
+        let Some((successor, takeover_offset)) = self.successor.clone() else {
             let had_writes = was_running && (term.has_keys || keys_changed);
             return had_writes.then_some(Evidence::NotContinued(primary));
         };
-        // The offset that the heir must have reached. If no key changed, only pings and the messages of sentinels have
+        // The offset that the successor must have reached. If no key changed, only pings and the messages of sentinels have
         // raised the offset since the first sighting.
         let reached = if keys_changed { term.last_offset } else { term.first_offset };
         let bytes = reached.map_or(0, |offset| offset.saturating_sub(takeover_offset));
         if bytes > 0 && (term.has_keys || keys_changed) {
-            Some(Evidence::Behind { primary, heir, bytes })
+            Some(Evidence::Behind { primary, successor, bytes })
         } else if keys_changed {
-            Some(Evidence::Written { primary, heir })
+            Some(Evidence::Written { primary, successor })
         } else {
             self.is_primary_silent.then_some(Evidence::Unseen)
         }

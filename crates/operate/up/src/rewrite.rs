@@ -4,7 +4,7 @@
 //! secrets move into the fleet's directory, memory limits shrink, and settings of the real host are removed.
 //!
 //! `LocalFleet::rewrite` is the entry point. Terms:
-//! - A *group* is a deployment or a sentinel set. A `group` argument is its TOML table.
+//! - A `group` argument is the TOML table of a deployment or a sentinel set.
 //! - A *host setting* only makes sense on the real host, such as `bind` or `logfile`.
 //! - Every TOML value needs a `span`, its place in a source file. New values borrow the span of the group or node that
 //!   they are for.

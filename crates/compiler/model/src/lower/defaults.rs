@@ -110,7 +110,8 @@ impl Defaults<'_> {
                     continue;
                 }
                 let topology = implied_topology(record);
-                // Without a version, its name is more likely misspelled, and another layer has both keys.
+                // If `version` is missing too, the deployment's name is probably misspelled, and another layer has both
+                // keys under the right name. Asking for `topology` would then mislead.
                 if topology != TopologyKind::Standalone && !self.lacks_in(section, name, "version") {
                     let title =
                         format!("`{}` has more than standalone servers, so it needs `topology`", name.value);

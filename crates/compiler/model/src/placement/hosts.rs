@@ -56,10 +56,10 @@ impl HostTable {
         self.ids.is_empty()
     }
 
-    /// How many hosts of `group` are on the same machine as a host, and how many are in the same zone.
-    pub(super) fn neighbors_in(&self, group: &[usize], host_index: usize) -> (usize, usize) {
-        let on_machine = group.iter().filter(|&&other| self.machine_of[other] == self.machine_of[host_index]);
-        let in_zone = group.iter().filter(|&&other| self.zone_of[other] == self.zone_of[host_index]);
+    /// How many hosts of `shard` are on the same machine as a host, and how many are in the same zone.
+    pub(super) fn neighbors_in(&self, shard: &[usize], host_index: usize) -> (usize, usize) {
+        let on_machine = shard.iter().filter(|&&other| self.machine_of[other] == self.machine_of[host_index]);
+        let in_zone = shard.iter().filter(|&&other| self.zone_of[other] == self.zone_of[host_index]);
         (on_machine.count(), in_zone.count())
     }
 

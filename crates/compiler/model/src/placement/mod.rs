@@ -14,8 +14,7 @@
 //! exact solution.
 //!
 //! A *pin* fixes a node's host, port, shard and role in the spec. Hosts are identified by their index in `HostTable`. A
-//! host's *load* is its number of nodes. A (failure) *domain* is a machine or a zone. A *group* lists the hosts of one
-//! shard.
+//! host's *load* is its number of nodes. A (failure) *domain* is a machine or a zone. A shard is the list of its nodes' hosts.
 
 mod hosts;
 mod loads;
@@ -131,103 +130,110 @@ pub(crate) fn place(request: &PlacementRequest<'_>) -> Placement {
         return Placement { problems, ..Placement::default() };
     }
 
-    let shards = usize::from(request.shards);
+    let shard_count = usize::from(request.shards);
     let size = usize::from(request.replicas) + 1;
-    let groups = if pins.is_empty() {
-        place_without_pins(&host_table, shards, size).into_iter().map(unpinned_nodes).collect()
+    let shards = if pins.is_empty() {
+        place_without_pins(&host_table, shard_count, size).into_iter().map(unpinned_nodes).collect()
     } else {
-        place_unpinned(&host_table, shards, size, &pins)
+        place_unpinned(&host_table, shard_count, size, &pins)
     };
 
     let mut layout_problems = Vec::new();
-    problem::find_colocated(&host_table, &groups, &mut layout_problems);
-    let slots = slots::assign(&groups, &mut layout_problems);
-    let nodes = assign_names_and_ports(request, &host_table, &groups, &mut layout_problems);
+    problem::find_colocated(&host_table, &shards, &mut layout_problems);
+    let slots = slots::assign(&shards, &mut layout_problems);
+    let nodes = assign_names_and_ports(request, &host_table, &shards, &mut layout_problems);
     // After an invalid pin, other problems are just consequences.
     if problems.is_empty() {
         problems = layout_problems;
     }
-    Placement { nodes, shards: placed_shards(&groups, slots), problems }
+    Placement { nodes, shards: placed_shards(&shards, slots), problems }
 }
 
 fn unpinned_nodes(hosts: Vec<usize>) -> Vec<AssignedNode> {
     hosts.into_iter().map(|host_index| AssignedNode { host_index, pin: None }).collect()
 }
 
-/// The shards, with the indexes that their nodes have when all groups are listed one after the other.
-fn placed_shards(groups: &[Vec<AssignedNode>], slots: Vec<Slots>) -> Vec<PlacedShard> {
-    let mut shards = Vec::new();
+/// The shards, with the indexes that their nodes have when all shards are listed one after the other.
+fn placed_shards(shards: &[Vec<AssignedNode>], slots: Vec<Slots>) -> Vec<PlacedShard> {
+    let mut placed = Vec::new();
     let mut first_node = 0;
-    for ((group, slots), number) in groups.iter().zip(slots).zip(1..) {
-        let nodes = (first_node..first_node + group.len()).collect();
-        first_node += group.len();
+    for ((shard, slots), number) in shards.iter().zip(slots).zip(1..) {
+        let nodes = (first_node..first_node + shard.len()).collect();
+        first_node += shard.len();
         let has_pinned_slots =
-            group.iter().filter_map(|node| node.pin.as_ref()).any(|pin| pin.slots.is_some());
-        shards.push(PlacedShard { number, nodes, slots, has_pinned_slots });
+            shard.iter().filter_map(|node| node.pin.as_ref()).any(|pin| pin.slots.is_some());
+        placed.push(PlacedShard { number, nodes, slots, has_pinned_slots });
     }
-    shards
+    placed
 }
 
 /// Places a cluster that has no pins. Returns the hosts of each shard, the primary's first.
-fn place_without_pins(host_table: &HostTable, shards: usize, size: usize) -> Vec<Vec<usize>> {
-    let loads = loads::loads(host_table, shards, size);
-    let initial = round_robin::round_robin(host_table, &loads, shards);
-    let mut groups = primaries::choose(host_table, initial);
+fn place_without_pins(host_table: &HostTable, shard_count: usize, size: usize) -> Vec<Vec<usize>> {
+    let loads = loads::loads(host_table, shard_count, size);
+    let initial = round_robin::round_robin(host_table, &loads, shard_count);
+    let mut shards = primaries::choose(host_table, initial);
     // Try zones first: a replica in another zone is on another machine too.
     for domain_of in [&host_table.zone_of, &host_table.machine_of] {
-        if primaries::colocated_pairs(domain_of, &groups) > 0
-            && let Some(separated) = separate::separate(host_table, domain_of, &loads, shards, size)
+        if primaries::colocated_pairs(domain_of, &shards) > 0
+            && let Some(separated) = separate::separate(host_table, domain_of, &loads, shard_count, size)
         {
-            groups = separated;
+            shards = separated;
             break;
         }
     }
     // The primary of shard 1 is on the first host, that of shard 2 on the next, as people expect.
-    let mut groups = interleave(host_table, groups);
-    for group in &mut groups {
-        group[1..].sort_unstable();
+    let mut shards = interleave(host_table, shards);
+    for shard in &mut shards {
+        shard[1..].sort_unstable();
     }
-    groups
+    shards
 }
 
 /// Orders shards so that their primaries cycle through the hosts in spec order.
-fn interleave(host_table: &HostTable, groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
+fn interleave(host_table: &HostTable, shards: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
     // Sort by how many primaries the host has had so far, then by host: every host's first shard comes before any
     // host's second.
     let mut primaries_on_host = vec![0usize; host_table.len()];
-    let mut keyed: Vec<_> = groups
+    let mut keyed: Vec<_> = shards
         .into_iter()
-        .map(|group| {
-            let primary = group[0];
+        .map(|shard| {
+            let primary = shard[0];
             primaries_on_host[primary] += 1;
-            (primaries_on_host[primary], primary, group)
+            (primaries_on_host[primary], primary, shard)
         })
         .collect();
     keyed.sort();
-    keyed.into_iter().map(|(_, _, group)| group).collect()
+    keyed.into_iter().map(|(_, _, shard)| shard).collect()
 }
 
 /// Assigns ports and names. Ports count up from the base port, first for primaries, then for replicas.
 fn assign_names_and_ports(
     request: &PlacementRequest<'_>,
     host_table: &HostTable,
-    groups: &[Vec<AssignedNode>],
+    shards: &[Vec<AssignedNode>],
     problems: &mut Vec<PlacementProblem>,
 ) -> Vec<PlacedNode> {
-    let mut allocator = pins::PortAllocator::new(request, host_table, groups.iter().flatten());
+    let mut allocator = pins::PortAllocator::new(request, host_table, shards.iter().flatten());
     let primaries: Vec<_> =
-        groups.iter().map(|group| group.first().map(|node| allocator.allocate(node))).collect();
+        shards.iter().map(|shard| shard.first().map(|node| allocator.allocate(node))).collect();
 
     let mut nodes = Vec::new();
-    for ((group, mut primary), shard) in groups.iter().zip(primaries).zip(1..) {
-        for node in group {
-            // The first node of a group is its primary.
+    for ((shard, mut primary), number) in shards.iter().zip(primaries).zip(1..) {
+        for node in shard {
+            // The first node of a shard is its primary.
             let (role, (name, port)) = match primary.take() {
                 Some(name_and_port) => (PinRole::Primary, name_and_port),
                 None => (PinRole::Replica, allocator.allocate(node)),
             };
             let pin = node.pin.as_ref().map(|pin| pin.name.clone());
-            nodes.push(PlacedNode { name, host: host_table.id(node.host_index), port, shard, role, pin });
+            nodes.push(PlacedNode {
+                name,
+                host: host_table.id(node.host_index),
+                port,
+                shard: number,
+                role,
+                pin,
+            });
         }
     }
     problems.extend(allocator.exhausted());

@@ -1,7 +1,7 @@
 //! Chooses the primaries: in each shard, a node that shares its zone and machine with as few others of the shard as
 //! possible; over all shards, spread over zones and machines as evenly as that allows.
 //!
-//! A *group* lists the hosts of one shard, by index. Its *candidates* are the hosts that are equally good as its
+//! A shard is the list of its hosts, by index. Its *candidates* are the hosts that are equally good as its
 //! primary. A (failure) *domain* is a machine or a zone, and a slice named `domain` gives the domain of each host.
 
 use std::collections::VecDeque;
@@ -9,9 +9,9 @@ use std::collections::VecDeque;
 use super::hosts::{HostTable, domain_count};
 
 /// Puts each shard's primary first.
-pub(super) fn choose(host_table: &HostTable, mut groups: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
-    let candidates: Vec<Vec<usize>> = groups.iter().map(|group| candidates(host_table, group)).collect();
-    let mut primaries: Vec<usize> = Vec::with_capacity(groups.len());
+pub(super) fn choose(host_table: &HostTable, mut shards: Vec<Vec<usize>>) -> Vec<Vec<usize>> {
+    let candidates: Vec<Vec<usize>> = shards.iter().map(|shard| candidates(host_table, shard)).collect();
+    let mut primaries: Vec<usize> = Vec::with_capacity(shards.len());
     let mut in_zone = vec![0usize; host_table.zone_count()];
     let mut on_machine = vec![0usize; host_table.machine_count()];
     // Start with a greedy choice, and improve it afterwards.
@@ -33,30 +33,30 @@ pub(super) fn choose(host_table: &HostTable, mut groups: Vec<Vec<usize>>) -> Vec
     balance(&host_table.zone_of, &host_table.zone_of, &candidates, &mut primaries);
     balance(&host_table.machine_of, &host_table.zone_of, &candidates, &mut primaries);
 
-    for (group, primary) in groups.iter_mut().zip(primaries) {
-        if let Some(index) = group.iter().position(|&host_index| host_index == primary) {
-            group.swap(0, index);
+    for (shard, primary) in shards.iter_mut().zip(primaries) {
+        if let Some(index) = shard.iter().position(|&host_index| host_index == primary) {
+            shard.swap(0, index);
         }
     }
-    groups
+    shards
 }
 
 /// The number of replicas in the same failure domain as their primary.
-pub(super) fn colocated_pairs(domain: &[usize], groups: &[Vec<usize>]) -> usize {
+pub(super) fn colocated_pairs(domain: &[usize], shards: &[Vec<usize>]) -> usize {
     let mut pairs = 0;
-    for (&primary, replicas) in groups.iter().filter_map(|group| group.split_first()) {
+    for (&primary, replicas) in shards.iter().filter_map(|shard| shard.split_first()) {
         pairs += replicas.iter().filter(|&&replica| domain[replica] == domain[primary]).count();
     }
     pairs
 }
 
 /// The distinct hosts of a shard with the fewest other shard members on their machine, and then in their zone.
-fn candidates(host_table: &HostTable, group: &[usize]) -> Vec<usize> {
-    let fewest = group.iter().map(|&host_index| host_table.neighbors_in(group, host_index)).min();
-    let mut best: Vec<usize> = group
+fn candidates(host_table: &HostTable, shard: &[usize]) -> Vec<usize> {
+    let fewest = shard.iter().map(|&host_index| host_table.neighbors_in(shard, host_index)).min();
+    let mut best: Vec<usize> = shard
         .iter()
         .copied()
-        .filter(|&host_index| Some(host_table.neighbors_in(group, host_index)) == fewest)
+        .filter(|&host_index| Some(host_table.neighbors_in(shard, host_index)) == fewest)
         .collect();
     best.sort_unstable();
     best.dedup();

@@ -86,7 +86,7 @@ impl PlacementProblem {
     /// Converts the problem to a diagnostic. `span` (the deployment's host list) is used if no pin is at fault.
     /// Returns `None` for a cluster on a single machine, which is clearly intended.
     pub(crate) fn diagnostic(&self, deployment: &str, span: Span, hosts: &[&str]) -> Option<Diagnostic> {
-        // Each of these handles one group of variants, and returns `None` for the others.
+        // Each of these handles some of the variants, and returns `None` for the others.
         let diagnostic = self
             .pin_diagnostic(hosts)
             .or_else(|| self.slot_diagnostic(span))
@@ -225,12 +225,12 @@ impl PlacementProblem {
 /// Finds replicas on their primary's machine, and shards confined to one of several zones.
 pub(super) fn find_colocated(
     host_table: &HostTable,
-    groups: &[Vec<AssignedNode>],
+    shards: &[Vec<AssignedNode>],
     problems: &mut Vec<PlacementProblem>,
 ) {
     let name = |node: &AssignedNode| host_table.name(node.host_index).to_owned();
-    for (group, shard) in groups.iter().zip(1..) {
-        let Some((primary, replicas)) = group.split_first() else { continue };
+    for (nodes, shard) in shards.iter().zip(1..) {
+        let Some((primary, replicas)) = nodes.split_first() else { continue };
         let machine = host_table.machine_of[primary.host_index];
         let zone = host_table.zone_of[primary.host_index];
         if let Some(replica) = replicas.iter().find(|node| host_table.machine_of[node.host_index] == machine)

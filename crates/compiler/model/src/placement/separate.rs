@@ -15,8 +15,8 @@
 use super::hosts::{HostTable, nodes_per_domain};
 
 /// Whether primaries can be chosen so that no replica shares its primary's domain.
-pub(super) fn can_separate(totals: &[usize], shards: usize, shard_size: usize) -> bool {
-    primaries_per_domain(totals, shards, shard_size).is_some()
+pub(super) fn can_separate(totals: &[usize], shard_count: usize, shard_size: usize) -> bool {
+    primaries_per_domain(totals, shard_count, shard_size).is_some()
 }
 
 /// The hosts of each shard, its primary's first; `None` if the loads do not allow it.
@@ -24,11 +24,11 @@ pub(super) fn separate(
     host_table: &HostTable,
     domain: &[usize],
     loads: &[usize],
-    shards: usize,
+    shard_count: usize,
     shard_size: usize,
 ) -> Option<Vec<Vec<usize>>> {
     let totals = nodes_per_domain(domain, loads);
-    let primary_counts = primaries_per_domain(&totals, shards, shard_size)?;
+    let primary_counts = primaries_per_domain(&totals, shard_count, shard_size)?;
     let mut pool = NodePool {
         host_table,
         domain_of: domain,
@@ -38,7 +38,7 @@ pub(super) fn separate(
 
     // First give each shard its primary.
     let primary_domains: Vec<usize> = HostTable::expand_counts(&primary_counts).collect();
-    let mut groups: Vec<Vec<usize>> =
+    let mut shards: Vec<Vec<usize>> =
         primary_domains.iter().map(|&domain| vec![pool.take_primary(domain)]).collect();
 
     // Then add the replicas, and keep the slack of each domain up to date.
@@ -47,9 +47,9 @@ pub(super) fn separate(
     let mut slack: Vec<usize> = unassigned_replicas
         .iter()
         .zip(&primary_counts)
-        .map(|(remaining, primaries)| (shards - primaries) * (shard_size - 1) - remaining)
+        .map(|(remaining, primaries)| (shard_count - primaries) * (shard_size - 1) - remaining)
         .collect();
-    for (group, &primary_domain) in groups.iter_mut().zip(&primary_domains) {
+    for (shard, &primary_domain) in shards.iter_mut().zip(&primary_domains) {
         let counts = replicas_per_domain(&mut unassigned_replicas, &slack, primary_domain, shard_size - 1);
         for (domain, &taken) in counts.iter().enumerate() {
             if domain != primary_domain {
@@ -57,27 +57,27 @@ pub(super) fn separate(
                 slack[domain] = (slack[domain] + taken).saturating_sub(shard_size - 1);
             }
             for _ in 0..taken {
-                let host_index = pool.take_replica(domain, group);
-                group.push(host_index);
+                let host_index = pool.take_replica(domain, shard);
+                shard.push(host_index);
             }
         }
     }
-    Some(groups)
+    Some(shards)
 }
 
 /// How many primaries each domain gets, as evenly as its nodes allow.
-fn primaries_per_domain(totals: &[usize], shards: usize, shard_size: usize) -> Option<Vec<usize>> {
+fn primaries_per_domain(totals: &[usize], shard_count: usize, shard_size: usize) -> Option<Vec<usize>> {
     let replicas = shard_size - 1;
     let mut max_primaries = Vec::new();
     for &total in totals {
-        let room = (shards * replicas).checked_sub(total)?;
+        let room = (shard_count * replicas).checked_sub(total)?;
         // Solving `total - p <= (shards - p) * replicas` for `p` gives `p * (replicas - 1) <= room`.
         max_primaries.push(if replicas > 1 { total.min(room / (replicas - 1)) } else { total });
     }
 
     // Hand out the primaries one by one, each to the domain with the fewest so far. Ties go to the one with most room.
     let mut primary_counts = vec![0; totals.len()];
-    for _ in 0..shards {
+    for _ in 0..shard_count {
         let next = (0..totals.len()).filter(|&domain| primary_counts[domain] < max_primaries[domain]);
         let next =
             next.min_by_key(|&domain| (primary_counts[domain], std::cmp::Reverse(max_primaries[domain])))?;
@@ -140,10 +140,10 @@ impl NodePool<'_> {
     }
 
     /// Prefers a machine without a node of the shard.
-    fn take_replica(&mut self, domain: usize, group: &[usize]) -> usize {
+    fn take_replica(&mut self, domain: usize, shard: &[usize]) -> usize {
         let best = self.in_domain(domain).min_by_key(|&host_index| {
             (
-                self.host_table.neighbors_in(group, host_index),
+                self.host_table.neighbors_in(shard, host_index),
                 std::cmp::Reverse(self.remaining[host_index]),
                 host_index,
             )

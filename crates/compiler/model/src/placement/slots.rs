@@ -180,21 +180,21 @@ pub(crate) fn even_slots(shards: u16) -> Vec<Slots> {
 
 /// The slots of each shard: those of its primary's pin. Shards without pinned slots share the rest.
 ///
-/// `groups` has the nodes of each shard. Slots that no shard gets, and shards that get no slots, are added to
+/// `shards` has the nodes of each shard. Slots that no shard gets, and shards that get no slots, are added to
 /// `problems`.
-pub(super) fn assign(groups: &[Vec<AssignedNode>], problems: &mut Vec<PlacementProblem>) -> Vec<Slots> {
-    let pinned: Vec<Option<Slots>> = groups
+pub(super) fn assign(shards: &[Vec<AssignedNode>], problems: &mut Vec<PlacementProblem>) -> Vec<Slots> {
+    let pinned: Vec<Option<Slots>> = shards
         .iter()
-        .map(|group| group.iter().find_map(|node| node.pin.as_ref()?.slots.clone()).map(|slots| slots.value))
+        .map(|shard| shard.iter().find_map(|node| node.pin.as_ref()?.slots.clone()).map(|slots| slots.value))
         .collect();
     if pinned.iter().all(Option::is_none) {
-        return even_slots(u16::try_from(groups.len()).unwrap_or(u16::MAX));
+        return even_slots(u16::try_from(shards.len()).unwrap_or(u16::MAX));
     }
 
     let unassigned = Slots::uncovered(pinned.iter().flatten());
     let unpinned = pinned.iter().filter(|slots| slots.is_none()).count();
     if unpinned == 0 && !unassigned.0.is_empty() {
-        let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
+        let pins = shards.iter().flatten().filter_map(|node| node.pin.as_ref());
         if let Some(pin) = pins.rev().find(|pin| pin.slots.is_some()) {
             problems
                 .push(PlacementProblem::UnassignedSlots { slots: unassigned.clone(), pin: pin.name.clone() });
@@ -205,13 +205,13 @@ pub(super) fn assign(groups: &[Vec<AssignedNode>], problems: &mut Vec<PlacementP
     let slots: Vec<Slots> =
         pinned.into_iter().map(|slots| slots.or_else(|| shares.next()).unwrap_or_default()).collect();
     for (shard, _) in (1..).zip(&slots).filter(|(_, slots)| slots.0.is_empty()) {
-        problems.push(PlacementProblem::ShardWithoutSlots { shard, pin: pin_with_most_slots(groups) });
+        problems.push(PlacementProblem::ShardWithoutSlots { shard, pin: pin_with_most_slots(shards) });
     }
     slots
 }
 
-fn pin_with_most_slots(groups: &[Vec<AssignedNode>]) -> Option<Spanned<String>> {
-    let pins = groups.iter().flatten().filter_map(|node| node.pin.as_ref());
+fn pin_with_most_slots(shards: &[Vec<AssignedNode>]) -> Option<Spanned<String>> {
+    let pins = shards.iter().flatten().filter_map(|node| node.pin.as_ref());
     pins.filter(|pin| pin.slots.is_some())
         .max_by_key(|pin| pin.slots.as_ref().map(|slots| slots.value.count()))
         .map(|pin| pin.name.clone())

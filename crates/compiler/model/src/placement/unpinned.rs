@@ -29,7 +29,7 @@ pub(super) fn place_unpinned(
         }
     }
     partial.separate_colocated();
-    partial.nodes.into_iter().map(|group| group.into_iter().flatten().collect()).collect()
+    partial.nodes.into_iter().map(|shard| shard.into_iter().flatten().collect()).collect()
 }
 
 struct PartialPlacement<'a> {
@@ -242,14 +242,14 @@ impl<'a> PartialPlacement<'a> {
 
     /// The number of replicas on their primary's machine, and the number in their primary's zone.
     fn count_colocated_pairs(&self) -> (usize, usize) {
-        let groups: Vec<Vec<usize>> = self
+        let shards: Vec<Vec<usize>> = self
             .nodes
             .iter()
-            .map(|group| group.iter().flatten().map(|node| node.host_index).collect())
+            .map(|shard| shard.iter().flatten().map(|node| node.host_index).collect())
             .collect();
         (
-            super::primaries::colocated_pairs(&self.host_table.machine_of, &groups),
-            super::primaries::colocated_pairs(&self.host_table.zone_of, &groups),
+            super::primaries::colocated_pairs(&self.host_table.machine_of, &shards),
+            super::primaries::colocated_pairs(&self.host_table.zone_of, &shards),
         )
     }
 }

@@ -3,7 +3,7 @@
 //! Terms:
 //!
 //! - An *instance* is a server, sentinel or memcached of the input. `members` are always indexes in the list of instances.
-//! - A *group* is the servers that become one deployment. It has no members if only its sentinels were imported.
+//! - A group becomes one deployment. It has no members if only its sentinels were imported.
 //! - A *record* is the table of one deployment or sentinel set in the spec.
 //! - A *peer* ([`Instance`], from `cachewright-live`) is a replica or sentinel as a running sentinel lists it. One that is
 //!   *down* was not read, but still gets a node.

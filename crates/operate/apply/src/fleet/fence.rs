@@ -5,8 +5,8 @@
 //!
 //! - **The connection.** [`Fleet::client`] connects first, and then checks that the server is as it was observed. Whatever
 //!   makes that untrue closes the connection: a restart, Sentinel changing its role, or a later run (`Fleet::claim`).
-//! - **A lease.** A frozen primary does not know that it was replaced. So it gets an order in advance to close the connection
-//!   after the time that a failover takes at least. See [`Leased`].
+//! - **A lease.** A frozen primary does not know that it was replaced. So it closes the connection by itself, unless we renew
+//!   the lease within the shortest time that a failover takes. See [`Leased`].
 //! - **A deadline.** A host refuses to stop a unit after that time. See [`Fleet::stop_deadline`].
 //!
 //! docs/apply-reference.md lists the cases that none of them covers.

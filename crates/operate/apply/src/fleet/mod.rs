@@ -1,7 +1,7 @@
 //! The hosts and servers that one run works on, and how to reach them: logins, connections and commands. Reading their
 //! state is in `observe/`, and what a step sends to them in `steps/`.
 //!
-//! A *group* is a deployment or a set of sentinels. Its *members* are its nodes in the spec, and its *leftovers*:
+//! The *members* of a group are its nodes in the spec, and its *leftovers*:
 //! servers that an earlier version of the spec has installed. A node is *selected* if the command line asks to change
 //! it. The other nodes of its group are only read.
 

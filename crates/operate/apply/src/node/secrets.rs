@@ -149,8 +149,8 @@ pub(super) fn install_dir_of(unit_text: &str) -> Option<String> {
 }
 
 /// Only a unit's own user can read its data directory, and that of another engine has another name.
-pub(super) fn service_of_old_unit(unit_text: &str, heir: &DeclaredNode<'_>) -> Service {
-    let mut service = heir.service().clone();
+pub(super) fn service_of_old_unit(unit_text: &str, successor: &DeclaredNode<'_>) -> Service {
+    let mut service = successor.service().clone();
     if let Some(user) = command_line(unit_text, "User").pop() {
         service.user = user;
         service.group = command_line(unit_text, "Group").pop();
@@ -158,32 +158,32 @@ pub(super) fn service_of_old_unit(unit_text: &str, heir: &DeclaredNode<'_>) -> S
     service
 }
 
-/// How to connect to a unit that has left the spec, from its own files. `heir` is a node that replaces it.
+/// How to connect to a unit that has left the spec, from its own files. `successor` is a node that replaces it.
 pub(crate) fn transport_of_old_unit(
     host: &dyn Host,
     unit_text: &str,
-    heir: &DeclaredNode<'_>,
+    successor: &DeclaredNode<'_>,
     access: &FleetAccess<'_>,
 ) -> Option<Transport> {
-    let service = service_of_old_unit(unit_text, heir);
+    let service = service_of_old_unit(unit_text, successor);
     let read = |path: &str| host.read(&service, &[path]).ok()?.pop()?;
     Transport::new(&ConfDoc::parse(read(&working_file_of(unit_text)?)?), access, read)
 }
 
-/// The secrets and admin logins of a unit that has left the spec, from its own files. `heir` is a node that replaces it.
+/// The secrets and admin logins of a unit that has left the spec, from its own files. `successor` is a node that replaces it.
 pub(crate) fn secrets_of_old_unit(
     host: &dyn Host,
     unit: &str,
     unit_text: &str,
-    heir: &DeclaredNode<'_>,
+    successor: &DeclaredNode<'_>,
 ) -> Result<NodeSecrets, HostError> {
     let Some(install_dir) = &install_dir_of(unit_text) else { return Ok(NodeSecrets::default()) };
     let working_file = working_file_of(unit_text);
-    let service = service_of_old_unit(unit_text, heir);
+    let service = service_of_old_unit(unit_text, successor);
     let installation =
         Installation { host, unit, service: &service, install_dir, working_file: working_file.as_deref() };
     let mut secrets = NodeSecrets::default();
-    match secrets.read_installed(&installation, heir) {
+    match secrets.read_installed(&installation, successor) {
         // Its credential may be gone already. The server then only counts as unread if it refuses all other logins.
         Ok(()) | Err(HostError::Failed(_)) => Ok(secrets),
         Err(error) => Err(error),

@@ -69,10 +69,10 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
             let Some(UnitLabel { spec, group, node, ports }) = UnitLabel::parse(&text) else { continue };
             let mut is_ours = spec == fleet.model.name;
             if !is_ours {
-                for heir in fleet.nodes.iter_mut().filter(|heir| is_here(&heir.node)) {
-                    let has_port = takes_place_of(fleet.model, &heir.node, address, &ports);
-                    if has_port || heir.shares_files_with(&unit, &text) {
-                        heir.other_spec = Some(spec.clone());
+                for successor in fleet.nodes.iter_mut().filter(|successor| is_here(&successor.node)) {
+                    let has_port = takes_place_of(fleet.model, &successor.node, address, &ports);
+                    if has_port || successor.shares_files_with(&unit, &text) {
+                        successor.other_spec = Some(spec.clone());
                     }
                     // The takeover must remove such a unit even if it is stopped, or both would start at boot.
                     is_ours |= has_port;
@@ -97,9 +97,9 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
         }
 
         for leftover in &mut leftovers {
-            let heir = fleet.nodes.iter().find(|node| leftover.is_replaced_by(fleet.model, &node.node));
-            let Some(heir) = heir else { continue };
-            let secrets = secrets_of_old_unit(&**host, &leftover.unit, &leftover.text, heir)
+            let successor = fleet.nodes.iter().find(|node| leftover.is_replaced_by(fleet.model, &node.node));
+            let Some(successor) = successor else { continue };
+            let secrets = secrets_of_old_unit(&**host, &leftover.unit, &leftover.text, successor)
                 .map_err(|error| Error::unreachable(address, &error))?;
             leftover.logins = secrets.previous_logins;
             leftover.history = secrets.history;
@@ -109,7 +109,7 @@ pub(super) fn find_leftovers(fleet: &mut Fleet<'_>) -> Result<(), Error> {
             }
             let unit = host.unit(&leftover.unit).map_err(|error| Error::unreachable(address, &error))?;
             if unit.state != UnitState::Stopped {
-                leftover.transport = transport_of_old_unit(&**host, &leftover.text, heir, fleet.access);
+                leftover.transport = transport_of_old_unit(&**host, &leftover.text, successor, fleet.access);
             }
         }
         entry.insert(leftovers);

@@ -4,7 +4,7 @@
 //! [`Fleet::observe`] is the entry point. It finds three kinds of servers:
 //!
 //! - A *declared* one is a node of the spec.
-//! - A *leftover* runs in a systemd unit that an earlier version of the spec installed. Its *heirs* are the declared
+//! - A *leftover* runs in a systemd unit that an earlier version of the spec installed. Its *successors* are the declared
 //!   nodes that take over from it.
 //! - Any other one is only known because our servers report its address. It is only contacted if it is trusted.
 //!

@@ -1,7 +1,6 @@
 //! Which servers a decision depends on, and how much of each is read for it.
 //!
-//! Reading a large fleet before every poll would be slow, so the loop in `run/` reads only a [`Scope`]. A *group* is
-//! a deployment or a set of sentinels, and its *members* are its servers.
+//! Reading a large fleet before every poll would be slow, so the loop in `run/` reads only a [`Scope`].
 
 use std::collections::BTreeSet;
 

@@ -311,10 +311,10 @@ fn read_undeclared<'a>(
     // An address from `--via` is meant for this machine, so it is not reached through the host.
     let host = if via.is_some() { None } else { fleet.hosts.get(&server.host).and_then(Option::as_deref) };
     let (state, options) = probe.read(&peer.node, &ways, host)?;
-    for (heir, _) in peers {
+    for (successor, _) in peers {
         // With an error, the server is unknown, and its status says so.
-        let changes = compare_alone(fleet.model, &heir.node, &state, &heir.drift_context(None));
-        server.heirs.push((heir.node, changes.unwrap_or_default()));
+        let changes = compare_alone(fleet.model, &successor.node, &state, &successor.drift_context(None));
+        server.successors.push((successor.node, changes.unwrap_or_default()));
     }
     server.state = state;
     server.refuses_new_logins = server.config().is_some_and(|config| refuses_peers_of(fleet, peer, config));

@@ -31,7 +31,7 @@ pub(crate) struct Rollback {
     pub(super) is_started: bool,
 }
 
-/// The runs whose files some server has yet to start with.
+/// The IDs of earlier runs that have installed new files, but have not yet restarted every server on them.
 fn unfinished_runs(fleet: &Fleet<'_>) -> BTreeSet<String> {
     // `roll_back` reports a host that cannot be read.
     let all_previous = fleet

@@ -1,7 +1,7 @@
 //! Carries out one step of a plan: this file dispatches on its [`Operation`], and the others implement a kind of step,
 //! or what several kinds share. Approving a step, retrying it and waiting for its result are in `run/`.
 //!
-//! A *group* is a deployment or a set of sentinels. The *working file* is the copy of the configuration that a server
+//! The *working file* is the copy of the configuration that a server
 //! runs on; `start.sh` builds it at a start. A *takeover* replaces a systemd unit that cachewright has not installed.
 //! Commands that change a server go through [`Fleet::client`], which first checks that the server is as it was observed.
 

@@ -195,10 +195,12 @@ fn hand_over(
     let failover = words(&["FAILOVER", "TO", host, &port.to_string(), "TIMEOUT", CATCH_UP_MILLISECONDS]);
     let mut target = fleet.connect(&group.name, to)?;
     let mut started = match hello {
-        // The message comes first, because `PUBLISH` waits while writes are paused. For a moment, the sentinels name a
-        // server that still refuses writes. `CLIENT KILL` is in the transaction, so that no client stays here even if
-        // this process dies. It also ends the lease. And it drops the message on its way from this server to the
-        // sentinels, but they get it from the replicas: the target passes it on before it takes over.
+        // One transaction on the old primary does three things, in this order:
+        // 1. `PUBLISH` announces the new primary to the sentinels. It must come first, because `FAILOVER` pauses writes,
+        //    and `PUBLISH` with them. So for a moment, the sentinels name a server that still refuses writes.
+        // 2. `FAILOVER` starts the handover.
+        // 3. `CLIENT KILL` disconnects all clients, even if this process dies now. That ends our lease too. It may also
+        //    cut off the announcement, but the sentinels get another copy: the target replicates it before it takes over.
         Some(hello) => {
             let commands = [hello.through_server(), vec![failover.clone()], kill_clients()].concat();
             match with_hello_channel(old, transaction(commands)) {

@@ -203,11 +203,11 @@ impl<'a, 'm> Servers<'a, 'm> {
             ..server.node.as_ref().map(Member::declared).unwrap_or_default()
         };
 
-        // A server that is not in the spec is judged against its heir: a declared node, which takes over its data.
+        // A server that is not in the spec is judged against its successor: a declared node, which takes over its data.
         if server.node.is_none()
-            && let Some(heir) = self.nodes.iter().find_map(|other| other.node)
+            && let Some(successor) = self.nodes.iter().find_map(|other| other.node)
         {
-            member.work = server.work_for_leaving(model, &heir);
+            member.work = server.work_for_leaving(model, &successor);
         }
         if server.is_out_of_reach {
             member.work.blockers.push(Blocker::HostRemoved);

@@ -6,7 +6,7 @@
 //!
 //! - The *working file* is the copy of the config that `start.sh` makes, and that the server runs on and rewrites.
 //! - The *stamp* is a hash of the startup options that a server does not report. Its unit records it at each start.
-//! - An *heir* is a node of the spec that may take over from a server that has left the spec.
+//! - A *successor* is a node of the spec that may take over from a server that has left the spec.
 //! - A *takeover* replaces a *foreign* unit, which is any other unit that runs a server on the node's port.
 
 mod groups;
@@ -73,7 +73,7 @@ pub struct ObservedNode<'m> {
     /// How it differs from its node in the spec.
     pub changes: Vec<Change>,
     /// If it is not in the spec: each node of its deployment that is, and how it differs from that node.
-    pub heirs: Vec<(AnyNode<'m>, Vec<Change>)>,
+    pub successors: Vec<(AnyNode<'m>, Vec<Change>)>,
     /// Whether its default user already accepts the `requirepass` of the spec.
     pub accepts_requirepass: bool,
     /// Whether it is not in the spec, and would reject a login that the spec gives to replicas or sentinels.
@@ -214,7 +214,7 @@ impl<'m> ObservedNode<'m> {
             endpoint,
             state,
             changes,
-            heirs: Vec::new(),
+            successors: Vec::new(),
             accepts_requirepass: false,
             refuses_new_logins: false,
             is_verified: false,
@@ -244,7 +244,7 @@ impl<'m> ObservedNode<'m> {
             endpoint: Endpoint::at(kind, host, ports),
             state: NodeState::Unknown(Error::Unsupported("it is not in the spec".to_owned())),
             changes: Vec::new(),
-            heirs: Vec::new(),
+            successors: Vec::new(),
             accepts_requirepass: false,
             refuses_new_logins: false,
             is_verified: false,
@@ -585,21 +585,21 @@ impl<'m> ObservedNode<'m> {
     }
 
     /// The work for a server that has left the spec: what keeps others from copying its keys, and the risks of removing
-    /// it. `heir` is a node of the same deployment that is in the spec.
-    fn work_for_leaving(&self, model: &Model, heir: &AnyNode<'_>) -> Work {
+    /// it. `successor` is a node of the same deployment that is in the spec.
+    fn work_for_leaving(&self, model: &Model, successor: &AnyNode<'_>) -> Work {
         let mut work = Work::default();
         if let Some(from) = self.release() {
-            work = Work::for_leaving(from, heir);
+            work = Work::for_leaving(from, successor);
             // We cannot migrate someone else's server, so there it is enough that its data loads.
-            if self.on_host.is_some() && from.engine != heir.target().engine {
+            if self.on_host.is_some() && from.engine != successor.target().engine {
                 work.kinds.push(ChangeKind::Engine);
             }
         }
 
         // Someone else's server may have any users, as long as it lets ours in.
-        let has_other_logins = match self.heirs.first() {
-            Some((heir, changes)) if self.on_host.is_some() => {
-                changes.iter().any(|change| changes_peer_login(model, heir, change))
+        let has_other_logins = match self.successors.first() {
+            Some((successor, changes)) if self.on_host.is_some() => {
+                changes.iter().any(|change| changes_peer_login(model, successor, change))
             }
             _ => self.refuses_new_logins,
         };
@@ -608,28 +608,28 @@ impl<'m> ObservedNode<'m> {
         }
 
         if let Some(old) = self.listeners()
-            && let Some(new) = heir.config().and_then(|config| Listeners::from_config(&config))
+            && let Some(new) = successor.config().and_then(|config| Listeners::from_config(&config))
             && (old.tls_replication != new.tls_replication || old.tls_cluster != new.tls_cluster)
         {
             work.kinds.push(ChangeKind::Tls);
         }
 
-        // Check every heir, because single nodes can have settings of their own.
-        for (heir, changes) in &self.heirs {
-            if let Some(database) = self.lost_database(heir) {
+        // Check every successor, because single nodes can have settings of their own.
+        for (successor, changes) in &self.successors {
+            if let Some(database) = self.lost_database(successor) {
                 work.copy_blocker.get_or_insert(Blocker::DatabaseInUse(database));
             }
-            work.add_handover_risks(model, heir, changes);
+            work.add_handover_risks(model, successor, changes);
             if self.server().is_some_and(|server| server.settings_error.is_some()) {
                 let reason = "the settings of the old primary cannot be read, so it is unknown what changes for its \
                               clients, and whether it refuses their writes as a replica";
-                let risks = work.handover_risks.entry(heir.id().to_string()).or_default();
+                let risks = work.handover_risks.entry(successor.id().to_string()).or_default();
                 risks.push(Warning::new(Risk::Unchecked, reason));
             }
         }
 
         // Its password has left the spec together with it, so it could not be compared.
-        if matches!(self.state, NodeState::Unknown(Error::NoAuth)) && needs_no_password(model, heir) {
+        if matches!(self.state, NodeState::Unknown(Error::NoAuth)) && needs_no_password(model, successor) {
             let reason = "the removed server requires a password, but the servers in the spec let clients in without one";
             work.removal_risks.push(Warning::new(Risk::Exposure, reason));
         }

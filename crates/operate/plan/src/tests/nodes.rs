@@ -238,7 +238,7 @@ fn more_full_syncs_than_replicas_within_one_wait_are_a_loop() {
 }
 
 #[test]
-fn only_a_leaving_primary_needs_heirs_that_can_copy_it() {
+fn only_a_leaving_primary_needs_successors_that_can_copy_it() {
     // Member 0 is the primary, and member 1 a replica.
     for (leaving, is_blocked) in [(0, true), (1, false)] {
         let mut group = replicated();

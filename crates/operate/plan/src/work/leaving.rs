@@ -1,6 +1,6 @@
 //! What it means that a server leaves the spec. It gets no changes, so its differences only give blockers and risks.
 //!
-//! An *heir* is a node of the spec that may take over from it.
+//! A *successor* is a node of the spec that may take over from it.
 
 use cachewright_change::compatibility::{DataFormat, can_share_cluster};
 use cachewright_change::risks::no_way_back;
@@ -25,16 +25,16 @@ const PER_NODE_SETTINGS: [&str; 8] =
     [APPENDDIRNAME, APPENDFILENAME, BIND, BIND_SOURCE_ADDR, DBFILENAME, DIR, RDB_DEL_SYNC_FILES, REPLICAOF];
 
 impl Work {
-    /// The blockers and risks of a server that leaves its deployment. It runs the release `from`, and `heir` is one of
+    /// The blockers and risks of a server that leaves its deployment. It runs the release `from`, and `successor` is one of
     /// the nodes that take over. No restart covers this change of version, so it is checked here.
-    pub(crate) fn for_leaving(from: Release, heir: &AnyNode<'_>) -> Self {
+    pub(crate) fn for_leaving(from: Release, successor: &AnyNode<'_>) -> Self {
         let mut work = Work::default();
-        let to = heir.target().release();
+        let to = successor.target().release();
         // Only replicas and shards get data from the leaving server.
-        if !heir.deployment.is_server() || heir.deployment.is_standalone() {
+        if !successor.deployment.is_server() || successor.deployment.is_standalone() {
             return work;
         }
-        if heir.deployment.in_cluster() && !can_share_cluster(from, to) {
+        if successor.deployment.in_cluster() && !can_share_cluster(from, to) {
             work.blockers.push(Blocker::MixedCluster { from, to });
         }
         match DataFormat::between(from, to) {
@@ -48,9 +48,9 @@ impl Work {
         work
     }
 
-    /// Records the risks for the clients of a leaving server if `heir` takes over. `changes` are the differences
+    /// Records the risks for the clients of a leaving server if `successor` takes over. `changes` are the differences
     /// between the two.
-    pub(crate) fn add_handover_risks(&mut self, model: &Model, heir: &AnyNode<'_>, changes: &[Change]) {
+    pub(crate) fn add_handover_risks(&mut self, model: &Model, successor: &AnyNode<'_>, changes: &[Change]) {
         for change in changes {
             // Addresses and files differ on any new server, and internal logins only concern its peers.
             let is_server_side = match &change.subject {
@@ -61,14 +61,14 @@ impl Work {
                         || REPLICATION_LOGIN.contains(&name.as_str())
                 }
                 Subject::User(name) => {
-                    name != DEFAULT_USER && internal_users(model, heir).any(|user| user == name)
+                    name != DEFAULT_USER && internal_users(model, successor).any(|user| user == name)
                 }
                 _ => continue,
             };
             // Such a difference only matters if it lets more clients in.
             let mut risks = warnings(change);
             risks.retain(|warning| !is_server_side || warning.risk == Risk::Exposure);
-            self.handover_risks.entry(heir.id().to_string()).or_default().extend(risks);
+            self.handover_risks.entry(successor.id().to_string()).or_default().extend(risks);
         }
     }
 }

@@ -7,8 +7,8 @@
 //! - A server that thaws during its own failover finishes the migration, and then loses the slots' newest writes with its
 //!   role. So the migration is cancelled before either side can be replaced: by this run, or by the lease of the frozen side.
 //!
-//! A *lease* ([`Leased`]) is an order that a server gets in advance, and runs unless this run renews it in time. A
-//! server is *frozen* while its process does not run, and *thaws* when it continues.
+//! A *lease* ([`Leased`]) works like a watchdog timer: unless this run renews it, the server cancels the migration
+//! itself. A server is *frozen* while its process does not run, and *thaws* when it continues.
 
 use std::collections::HashMap;
 use std::sync::atomic::Ordering;
