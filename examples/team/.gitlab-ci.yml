@@ -9,12 +9,11 @@ review:
   interruptible: true
   script:
     - git fetch --depth=1 origin "$CI_MERGE_REQUEST_DIFF_BASE_SHA"
-    # The report names what it could not compare. The last two lines decide whether the job fails.
+    # The report names what it could not compare. The last line decides whether the job fails.
     - cachewright diff --base "$CI_MERGE_REQUEST_DIFF_BASE_SHA" --format markdown >diff.md || test -s diff.md
     # A fork's pipeline has no token. Its report is an artifact.
     - if [ -n "${COMMENT_TOKEN:-}" ]; then ci/comment <diff.md; fi
     - cachewright check
-    - cachewright render --check
   artifacts:
     when: always
     expose_as: Cache changes

@@ -89,32 +89,24 @@ impl Forge {
 #[test]
 #[ignore = "needs tools: run scripts/test"]
 fn a_pull_request_has_one_comment_that_stays_up_to_date() {
-    let render = "for env in dev staging prod; do cachewright render $env.toml -o rendered/$env; done";
     for forge in [Forge::GitHub, Forge::GitLab] {
         let team = Team::new();
-        team.run(&format!("{render}; git add -A; git commit -qm render; git branch topic"), 0);
         // What the target branch has gained since is not part of the pull request.
         team.run(
-            &format!(
-                "sed -i s/128mb/256mb/ dev.toml; {render}; git commit -qam other; git checkout -q topic"
-            ),
+            "git branch topic; sed -i s/128mb/256mb/ dev.toml; git commit -qam other; git checkout -q topic",
             0,
         );
 
-        // The job fails until the files are rendered.
-        assert!(
-            forge
-                .review(&team, "sed -i s/4gb/2gb/ prod.toml", Origin::SameRepository, 1)
-                .starts_with("### Risks")
-        );
-        let report =
-            forge.review(&team, &format!("sed -i s/2gb/5gb/ prod.toml; {render}"), Origin::SameRepository, 0);
+        let report = forge.review(&team, "sed -i s/4gb/2gb/ prod.toml", Origin::SameRepository, 0);
+        assert!(report.starts_with("### Risks"), "{report}");
+        // An error of `check` fails the job.
+        forge.review(&team, "sed -i s/2gb/2gx/ prod.toml", Origin::SameRepository, 1);
+        let report = forge.review(&team, "sed -i s/2gx/5gb/ prod.toml", Origin::SameRepository, 0);
         assert!(report.contains("4gb → 5gb") && !report.contains("staging.toml"), "{report}");
-        let fork_report =
-            forge.review(&team, &format!("sed -i s/5gb/6gb/ prod.toml; {render}"), Origin::Fork, 0);
+        let fork_report = forge.review(&team, "sed -i s/5gb/6gb/ prod.toml", Origin::Fork, 0);
         assert!(fork_report.contains("4gb → 6gb"));
 
-        // forge.py starts with two unrelated comments. The first job has added one, the second has updated it, and
+        // forge.py starts with two unrelated comments. The first job has added one, the next two have updated it, and
         // the fork's job has left it alone.
         let comments: Vec<Value> = serde_json::from_str(&team.run("cat ~/comments.json", 0)).unwrap();
         assert_eq!(comments.len(), 3, "{forge:?}");
@@ -166,6 +158,8 @@ fn an_application_is_tested_as_the_docs_say() {
     let page = include_str!("../../../docs/keyspaces.md");
     let (_, section) = page.split_once("## Test your application").unwrap();
     team.write("test_sessions.py", code_block(section, "python"));
+    team.write("keyspace", code_block(section, "toml"));
+    team.run(r#"cat keyspace >>base.toml; sed -i 's/^web = {/& keyspaces = ["session"],/' base.toml"#, 0);
     // The package is that of production.
     team.run("cachewright render prod.toml -o out; cp -R out/clients/python/web .", 0);
     team.run(

@@ -38,6 +38,4 @@ jobs:
           PULL_REQUEST: ${{ github.event.number }}
         run: ci/comment <"$RUNNER_TEMP/diff.md"
       - name: Check
-        run: |
-          cachewright check --format github
-          cachewright render --check
+        run: cachewright check --format github
