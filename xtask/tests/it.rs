@@ -1,6 +1,7 @@
 //! Checks of the repository itself.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
@@ -57,6 +58,17 @@ fn each_part_only_uses_the_parts_below_it() {
         parts_seen.insert(user);
     }
     assert_eq!(parts_seen.len(), parts.len());
+}
+
+#[test]
+fn the_files_that_the_architecture_page_names_exist() {
+    let top = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let page = std::fs::read_to_string(top.join("ARCHITECTURE.md")).unwrap();
+    let paths: Vec<&str> = page.split('`').filter(|text| text.starts_with("crates/")).collect();
+    assert!(paths.len() > 10);
+    for path in paths {
+        assert!(top.join(path).exists(), "{path}");
+    }
 }
 
 /// Each package with its features that `cargo tree` reaches over these kinds of dependencies.
