@@ -1,5 +1,5 @@
-//! The pull request comment of `diff --format markdown`. It must name every effect that a commit has on a server, however
-//! the commit tries to hide it. For commits that affect no server, the comment is empty.
+//! The pull request comment of `diff --format markdown`. It must name the effects that a commit has on a server, also if
+//! the commit tries to silence them. For commits that affect no server, the comment is empty.
 //!
 //! [`Team`] is a git repository with the specs of `examples/team`. `team.run(script, code)` runs a shell script there,
 //! asserts its exit code and returns its output. Most tests list edits as shell commands, with the texts that the
@@ -252,73 +252,41 @@ fn tracked_files_count_for_every_command() {
 }
 
 #[test]
-fn an_edit_that_no_reader_follows_is_named() {
+fn an_edit_that_no_reader_follows_is_named_if_its_path_or_line_names_an_engine() {
     assert_not_compared(&[
-        ("sed -i s/4/1/ cloud/main.tf", "cloud/main.tf"),
-        ("sed -i s/fast/slow/ apps/queue.yaml", "apps/queue.yaml"),
         ("sed -i s/1gb/2gb/ roles/redis/defaults/main.yml", "roles/redis/defaults/main.yml"),
-        ("printf 'default(\\n  :memcached => {\\n    :memory => 64,\\n  }\\n)\\n' >roles/a.rb", "roles/a.rb"),
+        ("rm roles/redis/defaults/main.yml", "roles/redis/defaults/main.yml"),
+        ("sed -i s/google_redis_instance/google_redis_cluster/ cloud/main.tf", "cloud/main.tf"),
+        ("echo 'group = aws_memorydb_cluster.a.id' >cloud/a.hcl", "cloud/a.hcl"),
         ("echo 'redis-cli -a swordfish --hz 10' >>start.sh", "start.sh"),
-        ("chmod +x start.sh", "start.sh"),
-        ("sed -i 's/image: redis/image: ${MIRROR:-}redis/' compose.yaml", "compose.yaml"),
+        ("echo 'memcached_size: {{ size }}' >apps/a.j2", "apps/a.j2"),
+        // A volume claim in the file of a release that is compared.
+        ("sed -i 's/  name: redis/  name: redis-2/' apps/queue.yaml", "apps/queue.yaml"),
         // An encrypted file.
         ("mkdir redis; printf '\\0\\327\\245m: <\\374\\n\\1\\2' >redis/secrets.yaml", "redis/secrets.yaml"),
     ]);
     assert_named(&[
         ("sed -i s/100mb/2gb/ helm/values/*", &["may store 2gb"]),
         ("sed -i s/our-redis:1/our-redis:2/ compose.yaml", &["our-redis:2", "only partly compared"]),
-    ]);
-}
-
-#[test]
-fn an_edit_that_reaches_a_server_from_elsewhere_is_named() {
-    let service = "apiVersion: v1\\nkind: Service\\nmetadata: {name: a}\\nspec:\\n  type: NodePort\\n  selector: {app: store}\\n";
-    let overlay = "k8s/prod/kustomization.yaml";
-    assert_not_compared(&[
-        (&format!("printf '{service}' >apps/a.yaml"), "apps/a.yaml"),
-        (
-            &format!(
-                "printf 'patches:\\n  - target: {{kind: StatefulSet}}\\n    path: a.yaml\\n' >>{overlay}"
-            ),
-            overlay,
-        ),
-        (&format!("echo 'namePrefix: a-' >>{overlay}"), overlay),
-        ("printf '  job:\\n    image: a\\n    volumes:\\n      - data:/a\\n' >>compose.yaml", "compose.yaml"),
-        ("echo COMPOSE_PROJECT_NAME=a >.env", ".env"),
-    ]);
-    assert_named(&[
-        (
-            "sed -i 's/example-only-password/\"\"/' k8s/base/store.yaml",
-            &["**Not compared:** `k8s/base/store.yaml`"],
-        ),
         ("sed -i 's#command: redis-server#command: /opt/redis-server#' compose.yaml", &["`program` set"]),
     ]);
 }
 
 #[test]
-fn an_edit_of_what_a_server_depends_on_is_named() {
-    let output = |value: &str| format!("printf 'output \"a\" {{\n  value = {value}\n}}\n' >cloud/outputs.tf");
-    assert_not_compared(&[
-        ("sed -i s#apps/v1#example.com/v1# k8s/base/store.yaml", "k8s/base/store.yaml"),
-        ("rm k8s/base/namespace.yaml", "k8s/base/namespace.yaml"),
-        ("sed -i s/Retain/Delete/ k8s/base/volumes.yaml", "k8s/base/volumes.yaml"),
-        (&output("nonsensitive(var.token)"), "cloud/outputs.tf"),
-        (&output("aws_elasticache_replication_group.main.auth_token"), "cloud/outputs.tf"),
-    ]);
-}
-
-#[test]
-fn only_the_namespace_of_a_server_counts() {
-    let team = Team::new();
-    team.run("mkdir cache cluster", 0);
-    team.write("cache/store.yaml", &WORKLOAD.replace("{name: store}", "{name: store, namespace: shop}"));
-    // The workload mentions both names, but only `shop` is its namespace.
-    for name in ["shop", "login"] {
-        let namespace = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
-        team.write(&format!("cluster/{name}.yaml"), &namespace);
+fn only_an_edit_outside_the_comparison_is_called_not_compared() {
+    let manifests = format!("{DEPLOYMENT}---\n{VOLUMES}");
+    let files = [("redis.yaml", &*manifests), ("a/compose.yaml", COMPOSE), ("b/redis.conf", "hz 10\n")];
+    for (edit, is_named) in [
+        ("sed -i s/7.2.4/7.2.5/ redis.yaml", false),
+        ("sed -i s/7.2.4/7.2.5/ a/compose.yaml", false),
+        ("sed -i s/10/20/ b/redis.conf", false),
+        ("sed -i s/Retain/Delete/ redis.yaml", true),
+        ("sed -i 's/7.2.4/7.2.5/; s/Retain/Delete/' redis.yaml", true),
+    ] {
+        let comment = comment_for(&files, edit);
+        assert!(!comment.is_empty(), "{edit}");
+        assert_eq!(comment.contains("Not compared"), is_named, "{edit}\n{comment}");
     }
-    let comment = team.run(&format!("git add -A; git commit -qm all; rm cluster/*; {COMMENT} || :"), 0);
-    assert!(comment.contains("shop.yaml") && !comment.contains("login.yaml"), "{comment}");
 }
 
 #[test]
@@ -488,6 +456,7 @@ fn an_edit_of_another_program_gets_no_comment() {
         // Only comments.
         "echo '# why' | tee -a start.sh roles/*/*/* helm/values/* >/dev/null",
         // More files and objects that do not affect a server.
+        "mkdir -p .github; echo 'image: redis' | tee .github/test.yml .gitlab-ci.yml pnpm-lock.yaml a.py >/dev/null",
         "echo 'replicas: 2' >helm/values/web.yaml.gotmpl",
         "sed -i 's/: fast/& # why/; s/v1alpha1/v1/' apps/queue.yaml",
         "sed -i s/5Gi/9Gi/ k8s/base/volumes.yaml",

@@ -64,10 +64,6 @@ impl Fingerprints {
         self.0.iter().map(|(path, fingerprint)| (path.as_str(), fingerprint.span))
     }
 
-    pub fn spans(&self) -> impl Iterator<Item = Span> {
-        self.0.values().map(|fingerprint| fingerprint.span)
-    }
-
     /// The keys that were added, removed or changed in `new`, sorted by path.
     pub fn edits(&self, new: &Fingerprints) -> Vec<KeyEdit> {
         let paths: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();

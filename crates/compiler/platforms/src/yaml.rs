@@ -15,7 +15,7 @@ const MAX_DEPTH: usize = 100;
 /// Limits the calls of [`repair`], because the file is parsed again after each one.
 const MAX_REPAIRS: usize = 32;
 /// The Go parsers follow YAML 1.1, where these end a line, and so a comment.
-pub const UNICODE_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
+const UNICODE_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 
 /// Cheap to clone. Indexing with a missing key gives null.
 #[derive(Debug, Clone, Default)]

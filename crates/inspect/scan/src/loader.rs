@@ -1,6 +1,6 @@
 //! The [`Loader`], through which every reader loads files, and the [`Stack`] of servers that the readers produce.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostics, MappedText, Provenance, Sources, Span, Syntax};
@@ -28,10 +28,6 @@ pub struct Stack {
     pub inactive_services: Vec<Span>,
     /// The servers that could not be read, because they are down, busy or out of reach.
     pub unreachable: Vec<Address>,
-    /// The files and directories that its servers see, and the scripts that they run. A path can have `*` in it.
-    pub used_paths: BTreeSet<PathBuf>,
-    /// The files that were read in full as the configuration of a server.
-    pub config_files: BTreeSet<PathBuf>,
 }
 
 impl Stack {
@@ -101,11 +97,6 @@ pub struct Loader<'a> {
     pub(super) client_changes: ClientChanges,
     /// Whether an env file, a password file or a Secret was read.
     pub(super) has_confidential_input: bool,
-    /// See [`Stack::used_paths`].
-    pub(super) used_paths: BTreeSet<PathBuf>,
-    /// The scripts that were loaded, until it is known whether they start a server.
-    pub(super) scripts: Vec<PathBuf>,
-    config_files: BTreeSet<PathBuf>,
     loaded: BTreeMap<PathBuf, MappedText>,
 }
 
@@ -119,9 +110,6 @@ impl<'a> Loader<'a> {
             script_work: 0,
             client_changes: ClientChanges::default(),
             has_confidential_input: false,
-            used_paths: BTreeSet::new(),
-            scripts: Vec::new(),
-            config_files: BTreeSet::new(),
             loaded: BTreeMap::new(),
         }
     }
@@ -165,16 +153,10 @@ impl<'a> Loader<'a> {
             self.has_confidential_input = true;
             return Ok(InputFile { path, text });
         }
-        let file = match self.loaded.get(&path) {
-            Some(text) => InputFile { text: text.clone(), path: path.clone() },
+        Ok(match self.loaded.get(&path) {
+            Some(text) => InputFile { text: text.clone(), path },
             None => self.add(&path, &self.files.read_as(&path, kind)?),
-        };
-        match kind {
-            FileKind::ServerConfig => _ = self.config_files.insert(path),
-            FileKind::Script => self.scripts.push(path),
-            FileKind::Manifest | FileKind::Values | FileKind::Confidential => {}
-        }
-        Ok(file)
+        })
     }
 
     pub(crate) fn has_caches(&self) -> bool {
@@ -188,8 +170,6 @@ impl<'a> Loader<'a> {
             servers,
             caches: self.caches,
             diagnostics: self.diagnostics,
-            used_paths: self.used_paths,
-            config_files: self.config_files,
             ..Stack::default()
         }
     }

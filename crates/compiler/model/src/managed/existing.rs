@@ -110,11 +110,6 @@ pub struct StatedParameters {
 }
 
 impl ExistingCache {
-    /// Where the names of its parameters are written.
-    pub fn parameter_spans(&self) -> impl Iterator<Item = cachewright_diagnostic::Span> {
-        self.parameters.iter().map(|parameter| parameter.name.span)
-    }
-
     /// A cache with one node, and without parameters or users.
     pub fn new(
         name: Spanned<&str>,

@@ -41,8 +41,6 @@ pub(crate) struct Container {
     pub image: MappedText,
     /// Whether a Dockerfile adds to `image`.
     pub is_built: bool,
-    /// The files of the repository that earlier stages of that Dockerfile copy.
-    pub build_inputs: Vec<PathBuf>,
     /// The server whose package the Dockerfile installs.
     pub installed_engine: Option<Engine>,
     /// Whether it looks like a sidecar or a web application, so that only a command can show it to be a server.
@@ -86,28 +84,10 @@ struct Startup {
 
 impl Container {
     /// The servers that the container starts. Empty for applications, sidecars and clients.
-    pub(crate) fn servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
-        // Besides reading the servers, this records which files of the repository they depend on: the scripts that they
-        // run, and the files that they see. An image that is built on a base other than a server's also has the files
-        // of an application, so its files are left out.
-        let is_for_server = !self.is_built || mentions_server(self.image.as_str());
-        let visible_files = if is_for_server {
-            [self.files.repository_paths(), self.build_inputs.clone()].concat()
-        } else {
-            Vec::new()
-        };
-        let earlier_scripts = loader.scripts.len();
-        let servers = self.read_servers(loader);
-        let scripts = loader.scripts.split_off(earlier_scripts);
-        if !servers.is_empty() {
-            loader.used_paths.extend(visible_files.into_iter().chain(scripts));
-        }
-        servers
-    }
-
+    ///
     /// Follows the command, and reads a server for each call of one. Without such a call, and for a fork such as
     /// `KeyDB`, the result is at most one server with unknown settings.
-    fn read_servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
+    pub(crate) fn servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
         let image = ContainerImage::new(&self);
         if image.product.is_none() && !self.is_built && !self.mentions_server() {
             return Vec::new();
@@ -124,7 +104,7 @@ impl Container {
                 .map(|unknown| Unknown { scope: UnknownScope::AnyLine, ..unknown });
             let unknowns = self.unknowns.iter().cloned().chain(reasons).collect();
             return Container { entrypoint: self.command.clone(), command: None, unknowns, ..self }
-                .read_servers(loader);
+                .servers(loader);
         }
         if startup.server_calls.is_empty() || matches!(image.product, Some(Product::Fork(_))) {
             // The container may be a client that reconfigures a server on `localhost`. In a pod, that is the server at

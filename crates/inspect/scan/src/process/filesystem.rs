@@ -74,17 +74,6 @@ impl FileSystem {
         }
     }
 
-    /// The files and directories of the repository that are mounted or copied.
-    pub(crate) fn repository_paths(&self) -> Vec<PathBuf> {
-        let mut paths = Vec::new();
-        for entry in self.entries.values() {
-            if let FileEntry::Repository(path) = &entry.value {
-                paths.push(normalize(path));
-            }
-        }
-        paths
-    }
-
     /// Roughly the bytes that `clone` allocates. File contents are shared.
     pub(crate) fn clone_size(&self) -> usize {
         const RECORD_BYTES: usize = 200;

@@ -2,9 +2,9 @@
 //!
 //! An *environment* is a spec that is not only a layer, or a group of other files such as a Compose project.
 
+mod not_compared;
 mod outputs;
 mod revisions;
-mod unread_edits;
 
 use std::path::{Path, PathBuf};
 

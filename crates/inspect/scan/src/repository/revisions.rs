@@ -11,10 +11,10 @@ use cachewright_diagnostic::Sources;
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_model::spec::{Date, FileReader};
 
+use super::not_compared::{Revision, has_uncompared_edit};
 use super::outputs::{EditedOutput, edited_outputs};
-use super::unread_edits::{self, Coverage};
 use super::{compile_specs, reads};
-use crate::discover::{Discovery, Group, discover};
+use crate::discover::{Discovery, Group, UnreadFile, discover};
 use crate::format::file_name;
 use crate::input::InputError;
 use crate::{InputFormat, Stack, normalize};
@@ -46,7 +46,7 @@ pub enum EnvironmentPair {
 /// The differences between a git revision and the working tree.
 pub struct Revisions {
     pub environments: Vec<EnvironmentPair>,
-    /// The files with edits that are about a server, but that no reader has understood.
+    /// The files with edits that seem to be about a server, but that are not compared.
     pub unread: BTreeSet<PathBuf>,
     pub outputs: Vec<EditedOutput>,
 }
@@ -54,8 +54,8 @@ pub struct Revisions {
 impl Revisions {
     /// Reads the repository of the current directory. `only` keeps the environments that read this file, or one below it.
     ///
-    /// Searches both revisions, sets the edits of rendered files aside, reads the environments, finds the edits that no
-    /// reader has understood, and pairs the environments.
+    /// Searches both revisions, sets the edits of rendered files aside, reads the environments, finds the edits that
+    /// are not compared, and pairs the environments.
     ///
     /// # Errors
     /// If git does not know `base`, or nothing reads `only`.
@@ -90,19 +90,18 @@ impl Revisions {
         new.found_specs.extend(former_specs.iter().cloned());
         let new = environments(new, &former_specs, reader, today);
 
-        let coverage = [
-            Coverage::new(old_reader, &old, &old_unread, &old_outputs),
-            Coverage::new(reader, &new, &new_unread, &new_outputs),
-        ];
-        let mut unread = unread_edits::find(&changed, &coverage);
+        let before = Revision { reader: old_reader, environments: &old };
+        let after = Revision { reader, environments: &new };
+        let mut unread: BTreeSet<PathBuf> =
+            changed.iter().filter(|file| has_uncompared_edit(file, &before, &after)).cloned().collect();
         let mut environments = pair(old, new);
         environments.retain(|pair| {
-            let (environment, other_revision) = match pair {
-                EnvironmentPair::New(environment) => (environment, &coverage[0]),
-                EnvironmentPair::Deleted(environment) => (environment, &coverage[1]),
+            let (environment, other_reader, other_unread) = match pair {
+                EnvironmentPair::New(environment) => (environment, old_reader, &old_unread),
+                EnvironmentPair::Deleted(environment) => (environment, reader, &new_unread),
                 EnvironmentPair::Kept { .. } => return true,
             };
-            if !environment.may_be_unseen_in(other_revision, &changed) {
+            if !environment.may_be_unseen_in(other_reader, other_unread, &changed) {
                 return true;
             }
             let main_file = changed.iter().find(|file| **file == environment.path);
@@ -142,7 +141,7 @@ impl Environment {
         matches!(self.content, Content::Spec(_))
     }
 
-    pub(super) fn sources(&self) -> &Sources {
+    fn sources(&self) -> &Sources {
         match &self.content {
             Content::Spec(compiled) => &compiled.sources,
             Content::Files(stack) => &stack.sources,
@@ -175,22 +174,27 @@ impl Environment {
     }
 
     /// Whether its servers may also exist in a revision where none was found, so that they are neither new nor removed.
-    fn may_be_unseen_in(&self, revision: &Coverage<'_>, changed: &[PathBuf]) -> bool {
+    /// `reader` and `unread` belong to that revision.
+    fn may_be_unseen_in(&self, reader: &ConfinedReader, unread: &[UnreadFile], changed: &[PathBuf]) -> bool {
         match self.format {
             // They may have moved into a template, or out of one.
-            Some(_) if changed.iter().any(|file| revision.unread.contains(file)) => true,
+            Some(_) if unread.iter().any(|file| changed.contains(&file.path)) => true,
             // A values file does not say whether anything installs it.
             Some(InputFormat::HelmValues) => true,
             // These files say what they run.
             None | Some(InputFormat::Compose | InputFormat::Kubernetes | InputFormat::Managed) => false,
             // Any other file is recognized by some of its lines, and only while no container uses it.
-            Some(_) => revision.reader.read_bytes(&self.path).is_ok(),
+            Some(_) => reader.read_bytes(&self.path).is_ok(),
         }
     }
 
     /// Whether a path from the top of the repository is one of its files.
     pub fn has_file(&self, path: &Path) -> bool {
         self.sources().iter().any(|source| path == &source.name)
+    }
+
+    pub(super) fn has_variable_file(&self, path: &Path) -> bool {
+        self.variable_files.iter().any(|(file, _)| file == path)
     }
 
     /// If this environment is one of `others` plus an override file, such as `compose.prod.yaml` on top of `compose.yaml`:

@@ -114,13 +114,13 @@ fn templated_setting<'t>(path: &Path, text: &'t str) -> Option<&'t str> {
     })
 }
 
-/// Whether text names a server or one of the managed services, and not a tool for them.
+/// Whether text names a server or one of the managed services.
 pub(crate) fn names_server(text: &str) -> bool {
     // The second word of a resource, as in `aws_memorydb_cluster`.
     let mut services =
         TERRAFORM_RESOURCES.iter().filter_map(|resource| resource.split('_').nth(1)).chain(["dragonfly"]);
     let lowercase = text.to_ascii_lowercase();
-    (mentions_server(text) || services.any(|name| lowercase.contains(name))) && !is_tool(text)
+    mentions_server(text) || services.any(|name| lowercase.contains(name))
 }
 
 fn is_tool(text: &str) -> bool {

@@ -85,9 +85,6 @@ impl<'a> Builder<'a> {
         for (index, stage) in dockerfile.stages().enumerate() {
             self.start_stage(&stage.from.image)?;
             stage.instructions.iter().try_for_each(|instruction| self.apply(instruction, loader))?;
-            // The image may depend on any file of the repository that an earlier stage has copied.
-            let earlier = self.finished.values().flat_map(|stage| stage.container.files.repository_paths());
-            self.stage.container.build_inputs = Vec::from_iter(earlier.collect::<BTreeSet<_>>());
             let name = stage.from.as_.as_ref().map(|(_, name)| name.value.to_lowercase());
             if name.is_some() && name == self.build.target {
                 return Ok(self.stage.container);

@@ -6,7 +6,7 @@
 use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
 
 use super::engine_named;
-use super::release::{Release, as_pattern};
+use super::release::Release;
 use super::values::without_template_lines;
 use crate::Loader;
 use crate::loader::InputFile;
@@ -75,13 +75,6 @@ fn add_values(release: &mut Release, entry: &Yaml, input: &InputFile, loader: &m
     }
     for item in entry["set"].items().iter().chain(entry["setString"].items()) {
         release.set(&item["name"], if item["values"].is_null() { &item["value"] } else { &item["values"] });
-    }
-    // These files are encrypted and cannot be read, but `diff` should still report an edit of them.
-    if release.needs_all_values() {
-        let secrets = entry["secrets"].items().iter().filter_map(Yaml::text);
-        let paths: Vec<_> =
-            secrets.map(|path| as_pattern(&input.dir().join(with_name(path, release, loader)))).collect();
-        loader.used_paths.extend(paths);
     }
     for key in ["secrets", "inherit", "valuesTemplate", "setTemplate", "jsonPatches", "strategicMergePatches"]
     {

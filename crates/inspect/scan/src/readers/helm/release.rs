@@ -80,13 +80,6 @@ impl Release {
             return false;
         };
 
-        // If `charts/` has a copy of a dependency, Helm installs that copy, so an edit of it matters.
-        let names =
-            metadata["dependencies"].items().iter().filter_map(|dependency| dependency["name"].as_str());
-        let copies =
-            names.filter(|name| super::engine_named(name).is_some()).map(|name| format!("charts/{name}*"));
-        loader.used_paths.extend(copies.map(|copy| crate::normalize(&dir.join(copy))));
-
         let dependencies_span = metadata["dependencies"].span;
         self.local_chart = Some((dir.to_owned(), metadata));
         if let Ok(file) = loader.load(&dir.join("values.yaml"), FileKind::Values, self.chart.span()) {
@@ -141,7 +134,6 @@ impl Release {
             Ok(file) => self.add_text(&file.text, reference),
             Err(error) => {
                 self.add_unknown(reference, format!("cannot read one of its Helm values files: {error}"));
-                loader.used_paths.insert(as_pattern(path));
             }
         }
     }
@@ -237,15 +229,6 @@ impl Release {
             Some(condition) => condition != "false",
             None => tags.is_empty() || tags.iter().any(|tag| *tag != "false"),
         }
-    }
-}
-
-/// A path with `*` for its template actions.
-pub(super) fn as_pattern(path: &Path) -> PathBuf {
-    let path = path.to_string_lossy();
-    match path.find("{{").zip(path.rfind("}}")).filter(|(start, end)| start < end) {
-        Some((start, end)) => crate::normalize(format!("{}*{}", &path[..start], &path[end + 2..]).as_ref()),
-        None => crate::normalize(path.as_ref().as_ref()),
     }
 }
 

@@ -1,0 +1,110 @@
+//! Finds the changed files that a review names as not compared: configuration files whose path or changed lines name an
+//! engine, unless the comparison of the servers covers those lines.
+
+use std::path::Path;
+
+use cachewright_files::ConfinedReader;
+use cachewright_servers::text::code_lines;
+
+use super::Environment;
+use crate::InputFormat;
+use crate::format::{extension, file_name, mentions_server};
+use crate::unsupported::names_server;
+
+/// The formats in which infrastructure is described. Programs only name their client library.
+const EXTENSIONS: [&str; 24] = [
+    "bicep",
+    "cfg",
+    "conf",
+    "container",
+    "cue",
+    "epp",
+    "erb",
+    "gotmpl",
+    "hcl",
+    "j2",
+    "jsonnet",
+    "nix",
+    "nomad",
+    "pp",
+    "service",
+    "sh",
+    "sls",
+    "tf",
+    "tfvars",
+    "tmpl",
+    "tofu",
+    "tpl",
+    "yaml",
+    "yml",
+];
+/// The Kubernetes resources that are compared, besides those of operators. A volume claim, for example, is not.
+const COMPARED_KINDS: [&str; 11] = [
+    "Application",
+    "ConfigMap",
+    "DaemonSet",
+    "Deployment",
+    "HelmChart",
+    "HelmRelease",
+    "HelmRepository",
+    "OCIRepository",
+    "Pod",
+    "Service",
+    "StatefulSet",
+];
+
+/// One side of the comparison.
+pub(super) struct Revision<'a> {
+    pub(super) reader: &'a ConfinedReader,
+    pub(super) environments: &'a [Environment],
+}
+
+/// Whether a changed file has an edit that seems to be about a server, and that the comparison does not show.
+pub(super) fn has_uncompared_edit(file: &Path, old: &Revision<'_>, new: &Revision<'_>) -> bool {
+    if !is_configuration(file) {
+        return false;
+    }
+    // A file that cannot be read, such as one that is too large, may contain anything.
+    if new.reader.read_bytes(file).is_err_and(|error| !error.is_not_found()) {
+        return true;
+    }
+    // Any variable of a Terraform module with a cache may be for that cache.
+    let has_variables = new.environments.iter().any(|environment| environment.has_variable_file(file));
+    let is_about_server = has_variables || names_server(&file.to_string_lossy());
+    let [before, after] = [old, new].map(|revision| {
+        let mut lines = revision.uncompared_lines(file);
+        lines.retain(|line| is_about_server || names_server(line));
+        lines
+    });
+    before != after
+}
+
+fn is_configuration(file: &Path) -> bool {
+    let name = file_name(file);
+    // The servers in the jobs of CI only run for a test. Hidden files, such as `.gitlab-ci.yml`, configure such tools.
+    let is_for_tools = file.starts_with(".github") || file.starts_with(".circleci") || name.starts_with('.');
+    EXTENSIONS.contains(&extension(file)) && !is_for_tools && !name.ends_with("-lock.yaml")
+}
+
+impl Revision<'_> {
+    /// The lines of a file that no comparison covers, without comments. Empty if the file does not exist.
+    fn uncompared_lines(&self, file: &Path) -> Vec<String> {
+        let bytes = self.reader.read_bytes(file).unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        // The readers of Terraform, scripts and kustomizations skip much of what they see.
+        let is_read = extension(file) != "sh"
+            && !file_name(file).starts_with("kustomization.")
+            && self.environments.iter().any(|environment| {
+                environment.format != Some(InputFormat::Managed) && environment.has_file(file)
+            });
+        let documents = text.split("\n---").filter(|document| !is_read || has_uncompared_kind(document));
+        documents.flat_map(code_lines).map(str::to_owned).collect()
+    }
+}
+
+/// Whether a YAML document is a Kubernetes resource that the readers skip.
+fn has_uncompared_kind(document: &str) -> bool {
+    let Some(kind) = code_lines(document).find_map(|line| line.strip_prefix("kind:")) else { return false };
+    let kind = kind.trim().trim_matches(['"', '\'']);
+    !COMPARED_KINDS.contains(&kind) && !mentions_server(kind)
+}
