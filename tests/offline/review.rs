@@ -290,6 +290,23 @@ fn only_an_edit_outside_the_comparison_is_called_not_compared() {
 }
 
 #[test]
+fn files_for_tests_do_not_hide_the_file_that_they_build_on() {
+    let chart = "apiVersion: v2\nname: app\nversion: 1.0.0\ndependencies:\n  - name: redis\n    version: 20.0.0\n    \
+                 repository: https://charts.bitnami.com/bitnami\n";
+    let values = "redis:\n  architecture: standalone\n  commonConfiguration: hz 10\n";
+    // Each sets the edited setting itself, so only the file below it shows the edit.
+    for top in ["ci/full-values.yaml", "tests/values.yaml", "envs/dev/values.yaml", "values-dev.yaml"] {
+        let files =
+            [("Chart.yaml", chart), ("values.yaml", values), (top, "redis:\n  commonConfiguration: hz 30\n")];
+        let comment = comment_for(&files, "sed -i s/10/20/ values.yaml");
+        assert!(comment.contains("10 → 20"), "{top}\n{comment}");
+    }
+    let files = [("redis.conf", "port 6379\nhz 10\n"), ("ci/redis.conf", "include ../redis.conf\nhz 30\n")];
+    let comment = comment_for(&files, "sed -i s/10/20/ redis.conf");
+    assert!(comment.contains("10 → 20"), "{comment}");
+}
+
+#[test]
 fn a_password_in_an_odd_place_is_not_shown() {
     assert_named(&[
         ("sed -i 's#redis:7.2.4#me:swordfish@example.com/&#' compose.yaml", &["image: different code"]),

@@ -362,11 +362,21 @@ fn also_runs_alone(path: &Path, user: &Group) -> bool {
     // Compose runs its default file by itself, even if the files beside it build on it.
     let is_default_project =
         is_default_compose_file(path) && user.real_paths().any(|other| other.parent() == path.parent());
-    // A chart's own values are what is installed if the others are only for development.
-    let is_only_overridden_for_development = user.format() == InputFormat::HelmValues
-        && names_development(file_name(user.name()).as_ref())
-        && !names_development(file_name(path).as_ref());
-    is_default_project || is_only_overridden_for_development
+    // A chart's own values, or a redis.conf, are what is installed if the files on top are only for development.
+    let is_base = match user.format() {
+        InputFormat::HelmValues => true,
+        InputFormat::Conf => mentions_server(file_name(path)),
+        _ => false,
+    };
+    is_default_project || (is_base && user.real_paths().all(|top| is_development_variant(&top, path)))
+}
+
+/// Whether the part in which two paths differ says that only `top` is for development, as with `ci/full-values.yaml` or
+/// `values-dev.yaml` on top of `values.yaml`.
+fn is_development_variant(top: &Path, base: &Path) -> bool {
+    let common = base.ancestors().find(|dir| top.starts_with(dir)).unwrap_or(base);
+    let is_development = |path: &Path| names_development(path.strip_prefix(common).unwrap_or(path));
+    is_development(top) && !is_development(base)
 }
 
 /// Whether `group` is a chart's `values.yaml`, and a file beside it, such as `values-staging.yaml`, installs the chart without
