@@ -144,6 +144,6 @@ fn what_the_model_of_a_chart_lacks_is_not_fully_checked() {
         ),
         ("cloudpirates/redis 0.34.18", "customScripts: {postStart: {enabled: true}}", false),
     ] {
-        assert_eq!(check(chart, values)["servers"][0]["coverage"] == "full", is_full, "{chart} {values}");
+        assert_eq!(check(chart, values)["servers"][0]["coverage"] == "settings", is_full, "{chart} {values}");
     }
 }

@@ -66,7 +66,7 @@ impl Verdict {
         }
         let servers = run.servers();
         let fully_checked_servers =
-            servers.iter().filter(|server| <&str>::from(server.coverage) == "full").count();
+            servers.iter().filter(|server| <&str>::from(server.coverage) == "settings").count();
         let is_fully_checked = !servers.is_empty() && fully_checked_servers == servers.len();
         Verdict { rules, subjects, tables, fully_checked_servers, is_fully_checked }
     }

@@ -127,8 +127,8 @@ fn a_server_is_listed_however_it_is_declared() {
         "spec": {"containers": [{"name": "a", "image": "redis:7.4"}]}}"#;
     // The last value is the `coverage` in the JSON report. `None` means that the file declares no server at all.
     for (path, text, coverage) in [
-        ("pod.json", pod, Some("full")),
-        ("compose.yaml.example", COMPOSE, Some("full")),
+        ("pod.json", pod, Some("settings")),
+        ("compose.yaml.example", COMPOSE, Some("settings")),
         ("a.sh", "sudo docker run -d --name a \\\n  -p 1:1 redis:7 --hz 5\n", Some("none")),
         ("a.sh", "IMAGE=redis:7\ndocker run $IMAGE sh -c '\nredis-server'\n", Some("none")),
         ("a.sh", "docker run --link redis app\ndocker run redis redis-cli\necho docker run redis\n", None),
@@ -138,7 +138,7 @@ fn a_server_is_listed_however_it_is_declared() {
         ("templates/redis.yaml", "image: {{ .Values.image }}\n", Some("none")),
         ("redis-crd.yaml", "a: {{ b }}\nimage:\n  type: string\n", None),
         ("requirements.yaml", "dependencies:\n- name: redis\n", Some("none")),
-        ("helmfile.yaml", "releases:\n- name: a\n  chart: bitnami/memcached\n", Some("full")),
+        ("helmfile.yaml", "releases:\n- name: a\n  chart: bitnami/memcached\n", Some("settings")),
         ("a.nomad", "image = \"redis:7\"\n", Some("none")),
         ("a.nomad", "image = \"redis-exporter\"\n", None),
         ("a.container", "[Container]\nImage=valkey/valkey\n[Service]\n", Some("none")),

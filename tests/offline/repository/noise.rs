@@ -35,7 +35,7 @@ fn protected_mode_is_only_unknown_in_a_file_that_may_be_for_an_image() {
       = note: official container images have protected mode off and let everyone in
 
     SERVER      VERSION               WHERE         CHECKED
-    redis.conf  Redis 8.10 (assumed)  redis.conf:1  fully
+    redis.conf  Redis 8.10 (assumed)  redis.conf:1  settings
 
     1 server: 1 warning; run `cachewright explain RULE` for more
     "#);

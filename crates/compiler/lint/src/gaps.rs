@@ -1,5 +1,5 @@
 //! Finds the gaps in a check: the parts of an input that rules need, but that are unreadable or invalid. A server
-//! without gaps is fully checked.
+//! without gaps has had all of its settings checked.
 
 use std::collections::BTreeSet;
 

@@ -19,7 +19,8 @@ use super::CheckRun;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Coverage {
-    Full,
+    /// All of its settings. That says little about its host, or about the rest of its unit or container.
+    Settings,
     Partial,
     None,
 }
@@ -78,7 +79,7 @@ impl ServerRow {
             is_release_assumed: false,
             file: position.file.to_owned(),
             line: position.start.line,
-            coverage: Coverage::Full,
+            coverage: Coverage::Settings,
             unknown: BTreeSet::new(),
         }
     }
@@ -101,7 +102,7 @@ impl ServerRow {
         ServerRow {
             copies: deployment.nodes.len(),
             release: Some(Release { versions, ..deployment.target.release() }),
-            coverage: if gaps.is_empty() { Coverage::Full } else { Coverage::Partial },
+            coverage: if gaps.is_empty() { Coverage::Settings } else { Coverage::Partial },
             unknown: gaps.iter().map(|gap| gap.name().to_owned()).collect(),
             ..Self::new(&deployment.name, span, sources)
         }
@@ -132,7 +133,7 @@ impl ServerRow {
             copies: server.copies,
             release: Some(server.release),
             is_release_assumed: server.is_release_assumed,
-            coverage: if unknown.is_empty() { Coverage::Full } else { Coverage::Partial },
+            coverage: if unknown.is_empty() { Coverage::Settings } else { Coverage::Partial },
             unknown,
             ..Self::new(&server.name, server.name.span, sources)
         }

@@ -61,7 +61,7 @@ impl Inventory {
             };
             let unknown: Vec<&str> = server.unknown.iter().map(String::as_str).collect();
             let checked = match server.coverage {
-                Coverage::Full => "fully".to_owned(),
+                Coverage::Settings => "settings".to_owned(),
                 Coverage::Partial => format!("partly (unknown: {})", unknown.join(", ")),
                 Coverage::None => "no".to_owned(),
             };
