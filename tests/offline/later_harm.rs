@@ -14,7 +14,7 @@ integrations.monitoring = true
 hosts.a = { address = "10.0.1.11", zone = "x", memory = "16gb" }
 hosts.b = { address = "10.0.1.12", zone = "y" }
 hosts.c = { address = "10.0.1.13", zone = "z" }
-lints.high-hz = "warn"
+lints.high-hz = "error"
 lints.no-keepalive = { level = "info", until = 2999-01-01 }
 
 [keyspaces.hits]
@@ -110,7 +110,7 @@ $a config.auto-aof-rewrite-percentage = 50
 /^auth/a data-dir = "/runner/sentinel"
 $a lints.security = "error"
 s/until = /reason = "later", &/
-$a lints.high-hz = "warn"
+$a lints.high-hz = "error"
 s/"16gb"/"32gb"/
 s/zone = "y"/zone = "w"/
 s/KEY_ID/NEW_KEY_ID/

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use cachewright_diagnostic::{Enabled, Rule, RuleGroup};
+use cachewright_diagnostic::{Rule, RuleGroup};
 use cachewright_test_servers::files::repo_path;
 
 use crate::sources::production_code;
@@ -29,11 +29,6 @@ fn the_binary_has_a_rule_for_every_page() {
 fn names_of_rules_and_groups_are_unique() {
     assert!(Rule::all().is_sorted_by(|a, b| a < b));
     assert!(Rule::all().all(|rule| RuleGroup::from_name(rule.name).is_none()));
-}
-
-#[test]
-fn opinions_are_opt_in() {
-    assert!(Rule::all().all(|rule| rule.group != RuleGroup::Opinion || rule.enabled == Enabled::OptIn));
 }
 
 fn ends_identifier(c: char) -> bool {

@@ -106,7 +106,7 @@ fn violations(input: &Input) -> Option<Vec<String>> {
 
     let mut violations = Vec::new();
     for rule in in_spec.difference(&in_output) {
-        if rule.enabled != Enabled::OptIn && rule.applies(shared_facts(&model)) {
+        if rule.applies(shared_facts(&model)) {
             violations.push(format!("only the spec has {}", rule.name));
         }
     }

@@ -39,9 +39,7 @@ fn port(feature: Feature) -> u16 {
 
 /// A spec with one deployment for each feature, all on one host. `keys` are added to each deployment.
 fn spec(address: &str, features: &[Feature], keys: &str) -> String {
-    let mut text = format!(
-        "format = 1\nname = 'site'\nlints.open-memcached = 'allow'\nhosts.h1.address = '{address}'\n"
-    );
+    let mut text = format!("format = 1\nname = 'site'\nhosts.h1.address = '{address}'\n");
     for feature in features {
         text += &feature
             .deployment(&format!("hosts = ['h1']\nport = {}\n{keys}", port(*feature)), "/etc/memcached");

@@ -413,10 +413,7 @@ fn memcached_runs_with_each_feature_as_root() {
         let keys = format!("container.image = '{image}'");
         let deployments =
             Feature::IN_CONTAINERS.map(|feature| feature.deployment(&keys, files.path().to_str().unwrap()));
-        format!(
-            "format = 1\nname = 'test'\nplatform = 'compose'\nlints.open-memcached = 'allow'\n{}",
-            deployments.concat()
-        )
+        format!("format = 1\nname = 'test'\nplatform = 'compose'\n{}", deployments.concat())
     };
     let project = Project::new(Image::with_memcached(Servers::get(Engine::Redis, "7.4")), spec);
     let service = |feature: Feature| format!("{}-0", feature.name());

@@ -68,6 +68,5 @@ fn describe_level(rule: &Rule) -> String {
         (Enabled::ByDefault, Level::Error) => "An error by default".into(),
         (Enabled::ByDefault, Level::Warning) => "A warning by default".into(),
         (Enabled::ByDefault, level) => format!("Level {} by default", level.name()),
-        (Enabled::OptIn, _) => "Off by default".into(),
     }
 }

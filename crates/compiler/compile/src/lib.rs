@@ -21,9 +21,6 @@
 //! topology = "standalone"
 //! hosts = ["cache-a"]
 //! config = { hz = 500 }
-//!
-//! [lints]
-//! high-hz = "warn"
 //! "#;
 //! let compiled = compile_example(spec, &[]);
 //!

@@ -128,7 +128,7 @@ impl fmt::Debug for Rule {
     }
 }
 
-/// Whether a rule is enabled by default, and whether `[lints]` can change that.
+/// Whether `[lints]` can turn a rule off or change its level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Enabled {
     /// `[lints]` cannot change it: the spec does not compile, a server would not start, or it is the result of a
@@ -136,8 +136,6 @@ pub enum Enabled {
     Always,
     /// On, unless `[lints]` allows it.
     ByDefault,
-    /// Off, unless `[lints]` gives it a level.
-    OptIn,
 }
 
 /// A property of a rule's findings. Code that treats some findings differently checks for a tag, never for a certain rule.
@@ -202,8 +200,6 @@ pub enum RuleGroup {
     Operations,
     /// Only for memcached.
     Memcached,
-    /// Opinions that many good teams do not share: off unless `[lints]` turns them on.
-    Opinion,
     /// The user's own templates and artifacts.
     Templates,
     /// Lint levels.

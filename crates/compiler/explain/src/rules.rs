@@ -7,7 +7,6 @@ use cachewright_diagnostic::{Enabled, Level, Rule, RuleGroup};
 pub fn level_label(rule: &Rule) -> &'static str {
     match (rule.enabled, rule.level) {
         (Enabled::Always, Level::Error) => "error, always",
-        (Enabled::OptIn, _) => "allow",
         (_, Level::Warning) => "warn",
         (_, level) => level.name(),
     }

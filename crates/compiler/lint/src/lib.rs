@@ -22,7 +22,7 @@
 //! A rule is a page, `docs/rules/NAME.md`, a file in `src/rules/`, and that file's `mod` line:
 //!
 //! ```text
-//! rule!("high-hz", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
+//! rule!("high-hz", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 //!
 //! fn check(model: &Model, diagnostics: &mut Diagnostics) { … }
 //! ```

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Enabled, Level, Owner, Rule, Span};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner, Rule, Span};
 use cachewright_model::Model;
 use cachewright_model::spec::{Date, Lint, LintLevel, NameMap};
 
@@ -54,7 +54,7 @@ fn effective_level(
     owner: Option<Owner<&str>>,
 ) -> Option<Level> {
     match configured_level(model, today, rule, owner) {
-        None => (rule.enabled != Enabled::OptIn).then_some(rule.level),
+        None => Some(rule.level),
         Some(ConfiguredLevel::Allow { .. }) => None,
         Some(ConfiguredLevel::Report(level)) => Some(level),
     }
@@ -92,8 +92,7 @@ fn is_lowered(model: &Model, today: Date, diagnostic: &Diagnostic) -> bool {
         Some(ConfiguredLevel::Allow { .. }) => true,
         Some(ConfiguredLevel::Report(level)) => level > Level::Warning,
     };
-    let is_shown_by_default = diagnostic.level <= Level::Warning && diagnostic.rule.enabled != Enabled::OptIn;
-    is_quiet && is_shown_by_default
+    is_quiet && diagnostic.level <= Level::Warning
 }
 
 /// Sets the level of a diagnostic. Returns false if it is silenced, and adds the responsible entry to `silenced`.
@@ -104,7 +103,7 @@ fn apply_level(
     silenced: &mut BTreeSet<Span>,
 ) -> bool {
     match configured_level(model, today, diagnostic.rule, diagnostic.owner.as_ref().map(Owner::as_deref)) {
-        None => return diagnostic.rule.enabled != Enabled::OptIn,
+        None => {}
         Some(ConfiguredLevel::Allow { entry }) => {
             silenced.insert(entry);
             return false;

@@ -11,13 +11,12 @@ use super::fleet::{Fleet, LOG_IN};
 use crate::support::writer::Access;
 
 /// The rules of `check` that warn of a set that does not fail over.
-pub(super) const WARNINGS: [&str; 7] = [
+pub(super) const WARNINGS: [&str; 6] = [
     "endless-failover",
     "few-sentinels",
     "no-promotable-replica",
     "no-replica",
     "peers-lack-permissions",
-    "shard-without-replica",
     "too-few-shards",
 ];
 /// An edit may have removed the short timeouts of the first spec, and an election may have to be repeated.

@@ -89,8 +89,7 @@ fn memcached_features() {
     let files = Certificates::generate().issue(Terms::lasting());
     write_tls_secret(&release, &files);
     release.set_secret("files-users", &format!(r"{USER}:{PASSWORD}\n"));
-    let mut spec =
-        "format = 1\nname = 'test'\nplatform = 'kubernetes'\nlints.open-memcached = 'allow'\n".to_owned();
+    let mut spec = "format = 1\nname = 'test'\nplatform = 'kubernetes'\n".to_owned();
     for feature in Feature::IN_CONTAINERS {
         let secret = if feature == Feature::Tls { ", tls-secret = 'issued'" } else { "" };
         spec += &feature.deployment(

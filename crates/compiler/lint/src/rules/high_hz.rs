@@ -7,7 +7,7 @@ use cachewright_servers::names::HZ;
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
 
-rule!("high-hz", group: Opinion, level: Warning, enabled: OptIn, needs: Settings);
+rule!("high-hz", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 
 /// The server's own documentation advises against higher values.
 const MAX_HZ: i128 = 100;

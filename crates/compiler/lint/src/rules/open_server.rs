@@ -40,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
     }
     diagnostics.extend(model.sentinel_sets().filter_map(|set| check_named_sentinels(model, set)));
-    // Other rules report a memcached on a host: `open-memcached` and `public-plaintext`.
+    // A memcached on a host is left to `memcached-on-all-interfaces` and `public-plaintext`.
     for server in MemcachedServer::all(model).filter(|server| server.requires_authentication() == Some(false))
     {
         diagnostics.extend(check_published(server.deployment, "set `auth-file`"));

@@ -30,7 +30,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The span of `appendfsync always`, if the server has an append-only file.
-pub(super) fn fsync_always_span(server: &EffectiveConfig<'_>) -> Option<Span> {
+fn fsync_always_span(server: &EffectiveConfig<'_>) -> Option<Span> {
     let always = server.bool_equals(APPENDONLY, true) && server.has_flag(APPENDFSYNC, "always");
     if always { server.span(APPENDFSYNC) } else { None }
 }

@@ -7,7 +7,7 @@ use cachewright_servers::names::RDBCHECKSUM;
 use crate::rule;
 use crate::threshold::{Condition, Threshold};
 
-rule!("unchecked-snapshots", group: Opinion, level: Warning, enabled: OptIn, needs: Roles);
+rule!("unchecked-snapshots", group: Durability, level: Warning, enabled: ByDefault, needs: Roles);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     Threshold {
