@@ -366,9 +366,6 @@ fn what_a_reader_cannot_parse_is_not_fully_checked() {
         assert!(!check_unit(line).is_fully_checked, "{line}");
     }
 
-    let task = "- hosts: all\n  tasks:\n    - command: redis-server --hz 1 --logfile 'a\n";
-    assert!(Verdict::of_files(&[("playbook.yaml", task)]).rules.contains("partly-checked"));
-
     let policy = AccessPolicy::Repository { allowed: &[] };
     let checked = check_command("redis-server --hz 1 --logfile 'a", policy, None, EXAMPLE_DAY);
     assert!(!checked.servers[0].gaps.is_empty());

@@ -87,7 +87,7 @@ pub struct Runtime {
     /// Where the input makes the server restart automatically after a crash. `None` with our own scripts, which refuse
     /// to start a primary that has lost its data.
     pub auto_restart: Option<Span>,
-    /// Whether a Compose profile, a Swarm constraint or an Ansible inventory decides where it runs, and if at all.
+    /// Whether a Compose profile or a Swarm constraint decides where it runs, and if at all.
     pub may_run_apart: bool,
     pub unit_type: Option<Spanned<UnitType>>,
     /// The server's working directory at start.

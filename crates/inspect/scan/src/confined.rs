@@ -140,7 +140,7 @@ fn is_server_or_client(program: &str) -> bool {
 fn expect_manifest(real_path: &Path, text: &str) -> Result<(), FileError> {
     let is_manifest = match InputFormat::detect(real_path, text) {
         // These are recognized by little more than their name.
-        Some(InputFormat::Ansible | InputFormat::HelmValues | InputFormat::Conf) | None => {
+        Some(InputFormat::HelmValues | InputFormat::Conf) | None => {
             matches!(extension(real_path), "yaml" | "yml")
                 && code_lines(text).filter_map(yaml_key).any(|key| FRAGMENT_KEYS.contains(&key))
         }

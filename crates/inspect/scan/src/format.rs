@@ -16,7 +16,6 @@ pub enum InputFormat {
     Kubernetes,
     /// Also a `Chart.yaml` that depends on a chart that we know, and a Helmfile.
     HelmValues,
-    Ansible,
     Dockerfile,
     Systemd,
     /// The files of a managed service, such as Terraform.
@@ -70,9 +69,9 @@ impl InputFormat {
             yaml_lines(text).filter(|line| indentation(line) <= margin).filter_map(yaml_key).collect();
         let has_top_key = |key: &str| top_keys.contains(&key);
 
-        // Playbooks and task files are lists.
+        // No reader takes a list, such as an Ansible playbook.
         if first_line.trim_start().starts_with("- ") {
-            return (is_yaml || has_top_key("hosts") || has_top_key("name")).then_some(Self::Ansible);
+            return None;
         }
         if name.starts_with("kustomization.") || is_json_manifest(text) {
             return Some(Self::Kubernetes);
@@ -184,7 +183,6 @@ mod tests {
             ("<stdin>", "---\napiVersion: v1\nkind: Pod\n", Kubernetes),
             ("a.yaml", "apiVersion: v1\nkind: ConfigMap\ndata:\n  a: |\n    {{ .Alert }}\n", Kubernetes),
             ("values-prod.yaml", "services:\n  image: redis\n", HelmValues),
-            ("main.yml", "- name: a\n  docker_container: {image: '{{ a }}'}\n", Ansible),
             ("Containerfile", "# a\nARG V\nFROM redis:$V\n", Dockerfile),
             ("override.conf", "[Service]\nUser=redis\n", Systemd),
             ("redis.conf", "requirepass a<%b{{c\n", Conf),

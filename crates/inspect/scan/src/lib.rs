@@ -1,5 +1,5 @@
 //! Reads the servers that a team already has: in configuration files, Compose projects, Kubernetes manifests, Helm
-//! values, Dockerfiles, Ansible tasks, systemd units and Terraform, or from what a running server reports. It runs
+//! values, Dockerfiles, systemd units and Terraform, or from what a running server reports. It runs
 //! the rules on them without a spec.
 //!
 //! The rules are in `cachewright_lint`, and the spec language is in `cachewright_model`. Nothing here runs a script

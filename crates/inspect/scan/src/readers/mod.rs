@@ -1,6 +1,5 @@
 //! One reader for each input format. A reader only knows its format: what an image or a script does is in `process`.
 
-mod ansible;
 mod capabilities;
 pub(super) mod compose;
 mod conf;
@@ -30,7 +29,6 @@ pub(super) fn read(
             kubernetes::read(inputs, loader)
         }
         InputFormat::HelmValues => helm::read(inputs, loader),
-        InputFormat::Ansible => ansible::read(inputs, loader),
         InputFormat::Dockerfile => dockerfile::read(inputs, loader),
         InputFormat::Systemd => systemd::read(inputs, loader),
         InputFormat::Managed => {

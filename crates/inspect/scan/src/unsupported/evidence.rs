@@ -68,6 +68,7 @@ impl UnsupportedFormat {
         match self {
             Self::Shell if mentions_server(text) => docker_run(text),
             Self::Shell => None,
+            Self::Ansible => ansible_server(text),
             Self::Terraform => code_lines(text).find(|line| is_terraform_server(line)),
             Self::Helmfile | Self::Nomad | Self::Quadlet | Self::Aws | Self::Generator => code_lines(text)
                 .find(|line| {
@@ -81,6 +82,19 @@ impl UnsupportedFormat {
             }
         }
     }
+}
+
+/// The line of Ansible tasks that starts a server: the image of a container, or a command with a server's binary.
+pub(super) fn ansible_server(text: &str) -> Option<&str> {
+    let runs_containers = text.contains("docker") || text.contains("podman");
+    code_lines(text).find(|line| {
+        let words: Vec<&str> = line.split([' ', '"', '\'']).filter(|word| !word.is_empty()).collect();
+        // Without an option or a file after it, the word is more likely the name of a package or service.
+        let runs_binary = words.windows(2).any(|pair| {
+            server_binary(pair[0]).is_some() && pair[1].starts_with(['-', '/']) && pair[1] != "--version"
+        });
+        runs_binary || (runs_containers && line.split(['{', ',']).any(assigns_server))
+    })
 }
 
 fn is_terraform_server(line: &str) -> bool {

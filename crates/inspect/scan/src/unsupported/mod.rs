@@ -26,6 +26,8 @@ pub enum UnsupportedFormat {
     Shell,
     #[strum(to_string = "Helmfile releases")]
     Helmfile,
+    #[strum(to_string = "Ansible tasks")]
+    Ansible,
     #[strum(to_string = "Nomad jobs")]
     Nomad,
     #[strum(to_string = "Quadlet units")]
@@ -64,6 +66,9 @@ impl UnsupportedFormat {
             "json" | "yaml" | "yml" if is_aws_template(text) => Some(Self::Aws),
             "toml" | "json" => None,
             "yaml" | "yml" if is_chart_template(path, text) => Some(Self::Chart),
+            "yaml" | "yml" if is_yaml_list(text) && evidence::ansible_server(text).is_some() => {
+                Some(Self::Ansible)
+            }
             "yaml" | "yml" => (is_yaml_template(text) || is_compose_template(text)).then_some(Self::Template),
             _ if text.starts_with("#!") && text.lines().next()?.contains("sh") => Some(Self::Shell),
             _ => is_conf_template(text).then_some(Self::Template),
@@ -93,7 +98,7 @@ impl UnsupportedFormat {
                 )
             }
             Self::Helmfile => "pipe the output of `helmfile template` to `cachewright check -`".to_owned(),
-            Self::Terraform | Self::Nomad | Self::Quadlet | Self::Aws => {
+            Self::Terraform | Self::Ansible | Self::Nomad | Self::Quadlet | Self::Aws => {
                 "check the running server with `cachewright analyze --url URL`".to_owned()
             }
             Self::Jinja | Self::Template => {
@@ -115,6 +120,13 @@ fn is_chart_metadata(path: &Path) -> bool {
 
 fn is_helmfile(path: &Path) -> bool {
     file_name(path).starts_with("helmfile") || path.parent().is_some_and(|dir| dir.ends_with("helmfile.d"))
+}
+
+/// Ansible's playbooks and task files are lists.
+fn is_yaml_list(text: &str) -> bool {
+    code_lines(text)
+        .find(|line| !line.starts_with("---"))
+        .is_some_and(|line| line.trim_start().starts_with("- "))
 }
 
 fn is_aws_template(text: &str) -> bool {

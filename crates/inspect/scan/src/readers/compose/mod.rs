@@ -13,13 +13,12 @@ mod service;
 mod tests;
 mod unset_variable;
 
-use cachewright_diagnostic::{Diagnostic, MappedText, builtin};
+use cachewright_diagnostic::{Diagnostic, builtin};
 
 pub(crate) use self::grouping::{compose_projects, is_compose_override, is_default_compose_file};
 use self::project::{Project, Service};
 use crate::loader::InputFile;
 use crate::readers::interpolation::{LimitExceeded, SERVER_BYTES};
-use crate::yaml::Yaml;
 use crate::{ExistingServer, FileKind, Loader, ReadError};
 
 /// Reads the inputs like `docker compose -f a -f b`. The default file alone gets its override file.
@@ -33,21 +32,6 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
         loader.diagnostics.push(limit.into());
         Vec::new()
     })
-}
-
-/// Reads a container that another format declares with the attributes of a service.
-pub(super) fn read_service(
-    name: MappedText,
-    definition: &Yaml,
-    file: &InputFile,
-    loader: &mut Loader<'_>,
-) -> Result<Vec<ExistingServer>, LimitExceeded> {
-    let mut project = Project::default();
-    project.set_dir(file, file.dir());
-    // The first argument is the key of an attribute. A whole service has none.
-    let definition = merge::normalize("", definition);
-    project.services.insert(name.to_string(), Service { name, definition, ..Service::default() });
-    servers(&project, loader)
 }
 
 fn load_override_file(file: &InputFile, loader: &mut Loader<'_>) -> Option<InputFile> {

@@ -99,7 +99,7 @@ impl Project {
     }
 
     /// Makes the paths in `file` relative to `dir`.
-    pub(super) fn set_dir(&mut self, file: &InputFile, dir: &Path) {
+    fn set_dir(&mut self, file: &InputFile, dir: &Path) {
         self.dirs.insert(file.text.span().source, dir.into());
     }
 

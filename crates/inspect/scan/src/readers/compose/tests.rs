@@ -1,10 +1,10 @@
-//! Tests of the Compose reader, and of the Dockerfile and Ansible readers that share its code.
+//! Tests of the Compose reader, and of the Dockerfile reader that shares its code.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cachewright_diagnostic::{Provenance, Span};
+use cachewright_diagnostic::{MappedText, Provenance, Span};
 
 use super::*;
 use crate::process::{Container, FileEntry};
@@ -154,7 +154,7 @@ fn reports_unset_passwords_and_limits() {
 }
 
 #[test]
-fn settings_reach_the_server_from_dockerfiles_and_tasks() {
+fn settings_reach_the_server_from_dockerfiles() {
     // Each of these gives the server `hz 42` in another way.
     let builds = [
         "COPY a.conf /etc",
@@ -166,15 +166,9 @@ fn settings_reach_the_server_from_dockerfiles_and_tasks() {
         "ENV LINE hz 42\nRUN <<EOF\necho $LINE > /etc/a.conf\nEOF",
         "COPY a.conf /out/\nFROM redis\nCOPY --from=0 /out /etc",
     ];
-    let tasks = [
-        "community.docker.docker_container: {name: kv, image: redis, command: '--requirepass {{ a | b }} --hz 42'}",
-        "command: redis-server --hz 42",
-        "block: [{shell: {cmd: 'cd /; redis-server --hz 42'}}, {command: redis-server --version}]",
-    ];
     let builds = builds
         .map(|text| ("docker/Dockerfile", format!("FROM redis\n{text}\nCMD redis-server /etc/a.conf\n")));
-    let tasks = tasks.map(|task| ("play.yaml", format!("- hosts: all\n  tasks:\n    - {task}\n")));
-    for (path, text) in builds.iter().chain(&tasks) {
+    for (path, text) in &builds {
         let stack =
             Stack::from_memory(&[(path, text), ("docker/a.conf", "hz 42\n"), ("conf/a.conf", "hz 42\n")]);
         let [server] = &stack.servers[..] else { panic!("{text}: {} servers", stack.servers.len()) };
