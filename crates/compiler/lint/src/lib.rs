@@ -56,7 +56,6 @@ mod threshold;
 
 use cachewright_diagnostic::{Audience, Diagnostic, Diagnostics, Fact, Facts, Owner, Rule};
 use cachewright_model::Model;
-use cachewright_model::parallel::map_chunks;
 
 pub use self::gaps::{Gap, gaps};
 pub use self::lints::{apply_lints, is_entry_lowered, lint_level, lowered_by_lints};
@@ -84,27 +83,12 @@ macro_rules! rule {
 }
 use rule;
 
-/// How much a thread checks at a time: the number of rules times the number of nodes.
-const WORK_PER_CHUNK: usize = 10_000;
-
 /// Runs every rule whose facts the model has. The diagnostics have their default levels, and are not sorted.
 pub fn check(model: &Model) -> Diagnostics {
-    let checks: Vec<&Check> =
-        inventory::iter::<Check>().filter(|check| check.rule.applies(model.knowledge.known)).collect();
-    let nodes: usize = model.deployments.iter().map(|deployment| deployment.nodes.len()).sum();
-    let mut diagnostics = Diagnostics::default();
-    for found in map_chunks(&checks, WORK_PER_CHUNK.div_ceil(nodes.max(1)), |checks| run(checks, model)) {
-        diagnostics.append(found);
-    }
-    diagnostics
-}
-
-/// Runs some of the rules, and fits their findings to the input.
-fn run(checks: &[&Check], model: &Model) -> Diagnostics {
     let known = model.knowledge.known;
     let audience = if known.has(Fact::Spec) { Audience::Spec } else { Audience::Files };
     let mut diagnostics = Diagnostics::default();
-    for check in checks {
+    for check in inventory::iter::<Check>().filter(|check| check.rule.applies(known)) {
         let mut found = Diagnostics::default();
         (check.run)(model, &mut found);
         // Drop the help that is meant for the other kind of input, and then the findings about deployments for which

@@ -103,7 +103,6 @@ mod listeners;
 mod lower;
 mod managed;
 mod origin;
-pub mod parallel;
 pub mod peers;
 pub mod placement;
 mod platform;

@@ -30,9 +30,6 @@ impl Artifact {
     }
 }
 
-/// How many files a thread hashes or writes at a time.
-pub(super) const FILES_PER_CHUNK: usize = 500;
-
 pub const WORLD_READABLE_MODE: u32 = 0o644;
 pub(super) const GROUP_READABLE_MODE: u32 = 0o640;
 pub(super) const PRIVATE_MODE: u32 = 0o600;

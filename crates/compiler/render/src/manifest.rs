@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::Model;
-use cachewright_model::parallel::map_chunks;
 use serde::Serialize;
 
 use super::MANIFEST;
-use super::artifact::{Artifact, FILES_PER_CHUNK, InstallPolicy, SecretSlot, WORLD_READABLE_MODE};
+use super::artifact::{Artifact, InstallPolicy, SecretSlot, WORLD_READABLE_MODE};
 use super::bytes::sha256_hex;
 
 /// The version of the manifest's own format. Adding fields does not change it.
@@ -41,12 +40,12 @@ struct ManifestEntry<'a> {
 /// The manifest that lists `files`.
 pub fn render_manifest(model: &Model, files: &[Artifact]) -> Artifact {
     // One line for each file, so that a diff has a line for each changed file.
-    let lines = map_chunks(files, FILES_PER_CHUNK, |files| files.iter().map(entry_json).collect::<Vec<_>>());
+    let lines: Vec<String> = files.iter().map(entry_json).collect();
     let json = format!(
         "{{\n  \"format\": {FORMAT_VERSION},\n  \"spec\": {},\n  \"versions\": {},\n  \"files\": [\n    {}\n  ]\n}}\n",
         to_json(&model.name),
         to_json(&versions(model)),
-        lines.into_iter().flatten().collect::<Vec<_>>().join(",\n    ")
+        lines.join(",\n    ")
     );
     Artifact {
         path: MANIFEST.to_owned(),

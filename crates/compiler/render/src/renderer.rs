@@ -1,10 +1,8 @@
 //! The [`Renderer`], to which every module and platform adds its files and errors during one rendering.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use cachewright_diagnostic::Span;
-use cachewright_model::parallel::map_chunks;
 use cachewright_model::spec::Platform;
 use cachewright_model::{Checked, Deployment, Model, NodeId, NodeKind};
 use serde::Serialize;
@@ -22,14 +20,11 @@ use super::{
 
 const GIT_ATTRIBUTES: &str = include_str!("../../../../templates/gitattributes");
 
-/// How many nodes or deployments a thread renders at a time.
-const ITEMS_PER_CHUNK: usize = 50;
-
 /// Collects the output while the files of a model are rendered.
 pub struct Renderer<'a> {
     pub model: &'a Model,
-    pub(super) templates: Arc<BuiltInTemplates>,
-    pub(super) custom_templates: Arc<CustomRenderer<'a>>,
+    pub(super) templates: BuiltInTemplates,
+    pub(super) custom_templates: CustomRenderer<'a>,
     /// The resolver for the current platform. It has no source where files must not contain secrets.
     pub(super) secret_resolver: SecretResolver<'a>,
     /// The resolver for files on hosts.
@@ -40,7 +35,7 @@ pub struct Renderer<'a> {
     /// The scripts that any node needs, by name.
     scripts: BTreeMap<&'static str, Script>,
     /// `None` unless the host layout is used.
-    hosts: Option<Arc<NodeHosts<'a>>>,
+    hosts: Option<NodeHosts<'a>>,
     errors: Vec<RenderError>,
     /// The paths of declared artifacts, and where each is declared.
     custom_paths: Vec<(String, Span)>,
@@ -72,14 +67,14 @@ impl<'a> Renderer<'a> {
         };
         Ok(Renderer {
             model,
-            templates: BuiltInTemplates::new(templates).map_err(failed)?.into(),
-            custom_templates: CustomRenderer::new(&model.templates.dir).map_err(failed)?.into(),
+            templates: BuiltInTemplates::new(templates).map_err(failed)?,
+            custom_templates: CustomRenderer::new(&model.templates.dir).map_err(failed)?,
             secret_resolver: SecretResolver(options.secrets),
             host_secret_resolver: SecretResolver(options.secrets),
             platform: Platform::default(),
             files: Vec::new(),
             scripts: BTreeMap::new(),
-            hosts: (options.layout == Layout::Host).then(|| NodeHosts::new(model).into()),
+            hosts: (options.layout == Layout::Host).then(|| NodeHosts::new(model)),
             custom_paths: Vec::new(),
             errors: Vec::new(),
         })
@@ -101,38 +96,6 @@ impl<'a> Renderer<'a> {
             NodeKind::Memcached => memcached::emit(self, deployment),
         }
         self.set_platform(Platform::default());
-    }
-
-    /// Calls `add` for each node or deployment, on several threads if there are many. The result is that of a loop, but `add` must not
-    /// read [`Self::files`].
-    pub fn for_each<T: Sync>(&mut self, items: &[T], add: impl Fn(&mut Self, &T) + Sync) {
-        let parts = map_chunks(items, ITEMS_PER_CHUNK, |items| {
-            let mut part = self.without_output();
-            for item in items {
-                add(&mut part, item);
-            }
-            part
-        });
-        for part in parts {
-            self.files.extend(part.files);
-            self.scripts.extend(part.scripts);
-            self.errors.extend(part.errors);
-            self.custom_paths.extend(part.custom_paths);
-        }
-    }
-
-    /// A renderer with the same configuration and no output yet, for one thread.
-    fn without_output(&self) -> Self {
-        Renderer {
-            templates: Arc::clone(&self.templates),
-            custom_templates: Arc::clone(&self.custom_templates),
-            hosts: self.hosts.clone(),
-            files: Vec::new(),
-            scripts: BTreeMap::new(),
-            errors: Vec::new(),
-            custom_paths: Vec::new(),
-            ..*self
-        }
     }
 
     /// Adds clients, integrations and the spec's own artifacts. `is_selected` filters deployments by their directory.

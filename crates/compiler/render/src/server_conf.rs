@@ -46,7 +46,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
     let spec = comment_text(&renderer.model.name);
     let name = comment_text(dir);
     let admin = deployment.admin();
-    renderer.for_each(&start_script::nodes_with_peers(deployment), |renderer, (node, peers)| {
+    for (node, peers) in &start_script::nodes_with_peers(deployment) {
         let location = FileLocation { dir, node: Some(&node.id), file };
         let (mut overrides, mut errors) = render_block(&node.overrides, options);
         if options.is_plain {
@@ -81,7 +81,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
             }
             Err(error) => renderer.add_error(location, error),
         }
-    });
+    }
 }
 
 /// Adds `replicaof`, if the node starts as a replica and no sentinels can tell it so.

@@ -13,7 +13,6 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use cachewright_model::Model;
-use cachewright_model::parallel::map_chunks;
 use cap_std::fs::{
     Dir, DirBuilder, DirBuilderExt, FileType, OpenOptions, OpenOptionsExt, Permissions, PermissionsExt,
 };
@@ -23,7 +22,7 @@ use super::compare::{ChangedFile, compare_dir};
 use super::dir::{OutputDir, file_name, none_if_not_found, parent};
 use super::previous::pending_manifests;
 use super::{FileOrigin, OutputComparison, OutputError, WORK_DIR};
-use crate::artifact::{FILES_PER_CHUNK, PRIVATE_MODE};
+use crate::artifact::PRIVATE_MODE;
 use crate::conflicts::parents;
 use crate::{Artifact, MANIFEST};
 
@@ -84,9 +83,7 @@ fn update<'a>(
     if let Some(file) = comparison.changed.iter().find(|file| may_have_saved_roles(model, file)) {
         return Err(OutputError::SavedRoles { path: dir.path.join(&file.new.path) });
     }
-    for staged in map_chunks(&comparison.changed, FILES_PER_CHUNK, |files| stage_files(dir, files)) {
-        staged?;
-    }
+    stage_files(dir, &comparison.changed)?;
     // A missing permission must show now, while the output is still untouched.
     let obsolete = comparison.obsolete.iter().map(String::as_str);
     for path in paths_to_rename(dir, &comparison).into_iter().chain(obsolete).map(parent) {
