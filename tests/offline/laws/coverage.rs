@@ -315,7 +315,6 @@ fn a_fault_is_found_in_every_input_and_beside_any_other() {
     for (program, rule, args) in [
         ("redis-server", "memory-overcommitted", "--maxmemory 8gb"),
         ("redis-server", "low-hz", "--maxmemory 100mb --hz 1"),
-        ("redis-server", "setting-without-effect", "--maxmemory 100mb --lfu-log-factor 3"),
         ("redis-server", "unlimited-memory", "--maxmemory 0"),
         ("redis-server", "min-replicas-off", "--min-replicas-to-write 1 --min-replicas-max-lag 0"),
         ("memcached", "memory-overcommitted", "-m 8192"),

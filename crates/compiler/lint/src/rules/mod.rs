@@ -102,7 +102,6 @@ mod required_command_renamed;
 mod restored_snapshot_ignored;
 mod same_password;
 mod sentinels_disagree;
-mod setting_without_effect;
 mod shared_data_dir;
 mod shared_file;
 mod shared_volume;

@@ -24,7 +24,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// Whether a server has no limit, although its purpose or policy needs one.
-pub(super) fn lacks_required_limit(deployment: &Deployment, server: &EffectiveConfig<'_>) -> bool {
+fn lacks_required_limit(deployment: &Deployment, server: &EffectiveConfig<'_>) -> bool {
     let is_cache_or_queue = purpose(deployment).is_some_and(|purpose| purpose != Purpose::Store);
     let is_killed_at_limit = deployment.platform().has_containers()
         && deployment.spec.container.iter().any(|container| container.memory.is_some());
