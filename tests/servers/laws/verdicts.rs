@@ -75,10 +75,7 @@ const NOT_FOUND: &[(&[&str], &str)] = &[
     ),
     (&["unverified-on-platform"], "it is about a managed service"),
     (&["nothing-expires"], "`up` adds an admin, who may set a TTL"),
-    (
-        &["stats-settings-crash", "fixed-hash-table", "storage-without-path"],
-        "memcached does not show the option",
-    ),
+    (&["stats-settings-crash", "storage-without-path"], "memcached does not show the option"),
     (&["majority-in-one-place", "too-many-workers"], "only the spec has the hosts"),
     (&["replica-buffer-too-small", "short-backlog"], "only the spec has the write rate"),
     (

@@ -88,7 +88,7 @@ fn check_setting(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
 
 fn check_databases(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
     let SettingValue::Value(Value::Integer(number)) = setting.value else { return None };
-    if number <= 1 || super::many_databases::reports_database_count(servers, DATABASES, number) {
+    if number <= 1 {
         return None;
     }
     let has_cluster_databases = directive(servers.target, CLUSTER_DATABASES)
@@ -134,8 +134,6 @@ mod tests {
             assert_eq!(cluster(engine, version, "config.databases = 1"), NONE, "{engine} {version}");
         }
         assert_eq!(cluster("valkey", "9.1", "config.cluster-databases = 16"), NONE);
-        // `many-databases` already reports it.
-        assert_eq!(cluster("redis", "7.0", "config.databases = 1_000_000"), ["many-databases"]);
     }
 
     #[test]
