@@ -8,7 +8,7 @@ use cachewright_servers::text::code_lines;
 
 use super::Environment;
 use crate::InputFormat;
-use crate::format::{extension, file_name, mentions_server};
+use crate::format::{extension, file_name};
 use crate::unsupported::names_server;
 
 /// The formats in which infrastructure is described. Programs only name their client library.
@@ -38,8 +38,8 @@ const EXTENSIONS: [&str; 24] = [
     "yaml",
     "yml",
 ];
-/// The Kubernetes resources that are compared, besides those of operators. A volume claim, for example, is not.
-const COMPARED_KINDS: [&str; 11] = [
+/// The Kubernetes resources that are compared. A volume claim, for example, is not.
+const COMPARED_KINDS: [&str; 17] = [
     "Application",
     "ConfigMap",
     "DaemonSet",
@@ -49,6 +49,12 @@ const COMPARED_KINDS: [&str; 11] = [
     "HelmRepository",
     "OCIRepository",
     "Pod",
+    "Redis",
+    "RedisCluster",
+    "RedisEnterpriseDatabase",
+    "RedisFailover",
+    "RedisReplication",
+    "RedisSentinel",
     "Service",
     "StatefulSet",
 ];
@@ -106,5 +112,5 @@ impl Revision<'_> {
 fn has_uncompared_kind(document: &str) -> bool {
     let Some(kind) = code_lines(document).find_map(|line| line.strip_prefix("kind:")) else { return false };
     let kind = kind.trim().trim_matches(['"', '\'']);
-    !COMPARED_KINDS.contains(&kind) && !mentions_server(kind)
+    !COMPARED_KINDS.contains(&kind)
 }

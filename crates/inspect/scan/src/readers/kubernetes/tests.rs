@@ -163,15 +163,6 @@ fn custom_resources_become_their_servers() {
             "sentinel auth-pass mymaster ${A_PASSWORD}",
         ),
         ("databases.spotahome.com", "RedisFailover", "bootstrapNode: {host: old}", 3, "replicaof old 6379"),
-        ("valkey.io", "ValkeyCluster", "shards: 4, replicas: 1, config: {hz: 20}, tls: {}", 8, "hz 20"),
-        (
-            "valkey.io",
-            "ValkeyCluster",
-            "users: [{name: a, keys: {readOnly: [x]}}]",
-            3,
-            "user a on >${A_PASSWORD} %R~x",
-        ),
-        ("hyperspike.io", "Valkey", "tls: true", 3, "requirepass ${KV_PASSWORD}"),
         (
             "helm.toolkit.fluxcd.io",
             "HelmRelease",
@@ -189,6 +180,20 @@ fn custom_resources_become_their_servers() {
     ] {
         let text = format!("apiVersion: {group}/v1\nkind: {kind}\nmetadata: {{name: kv}}\nspec: {{{spec}}}");
         assert_last_server_has(&read(&text), count, line);
+    }
+}
+
+#[test]
+fn the_servers_of_other_operators_are_named_as_not_checked() {
+    for (group, kind) in [("valkey.io", "ValkeyCluster"), ("hyperspike.io", "Valkey")] {
+        let text =
+            format!("apiVersion: {group}/v1\nkind: {kind}\nmetadata: {{name: kv}}\nspec: {{shards: 3}}");
+        let stack = Stack::from_memory(&[("a.yaml", &text)]);
+        let titles: Vec<&str> = stack.diagnostics.iter().map(|finding| finding.title.as_str()).collect();
+        assert_eq!(
+            titles,
+            [format!("`kv` is not checked: the operator for `kind: {kind}` is not supported")]
+        );
     }
 }
 

@@ -4,7 +4,6 @@
 mod opstree;
 mod pod_set;
 mod spotahome;
-mod valkey;
 
 use std::sync::Arc;
 
@@ -22,7 +21,7 @@ const SERVER_KIND_SUFFIXES: [&str; 9] =
 
 /// The keys of a `spec` that are interpreted, by the end of their dotted path. An edit of one shows as a change of the
 /// servers.
-const READ_KEYS: [&str; 5] = ["clusterSize", "customConfig", "limits.memory", "replicas", "shards"];
+const READ_KEYS: [&str; 4] = ["clusterSize", "customConfig", "limits.memory", "replicas"];
 
 /// The servers that an operator creates for a resource. Empty for any other resource.
 pub(super) fn read(
@@ -38,8 +37,6 @@ pub(super) fn read(
         (opstree::GROUP, "RedisCluster") => opstree::cluster,
         (opstree::GROUP, "RedisSentinel") => opstree::sentinel,
         ("databases.spotahome.com", "RedisFailover") => spotahome::failover,
-        ("valkey.io", "ValkeyCluster") => valkey::valkey_io,
-        ("hyperspike.io", "Valkey") => valkey::hyperspike,
         _ => {
             loader.diagnostics.extend(unsupported(resource));
             return Vec::new();
