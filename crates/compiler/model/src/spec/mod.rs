@@ -44,9 +44,9 @@ use self::raw::{RawNode, RawValue};
 pub use self::recognize::{DEFAULT_SPEC, looks_like_spec};
 pub use self::records::{
     AcceptSpec, ArtifactEngine, ArtifactScope, BackupSpec, BaselineSpec, BuildSpec, CredentialsSpec,
-    DataType, DeclaredModule, DeploymentSpec, Disk, FactsSpec, HostSpec, HugePages, Lint, LintLevel,
-    LintSpec, ManagedSpec, McpSpec, MemcachedSpec, MonitorSpec, NodeSpec, PinSpec, Platform, ProfileSpec,
-    Purpose, Replicas, Repository, SentinelsSpec, Spec, Strategy, Survives, TlsSpec, TopologyKind, UserSpec,
+    DataType, DeclaredModule, DeploymentSpec, FactsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec,
+    ManagedSpec, McpSpec, MemcachedSpec, MonitorSpec, NodeSpec, PinSpec, Platform, ProfileSpec, Purpose,
+    Replicas, Repository, SentinelsSpec, Spec, Strategy, Survives, TlsSpec, TopologyKind, UserSpec,
 };
 pub(crate) use self::records::{
     Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,

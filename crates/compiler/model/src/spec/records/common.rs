@@ -304,17 +304,6 @@ choice! {
 }
 
 choice! {
-    /// The kind of disk that the data directory is on.
-    "a kind of disk"
-    pub enum Disk {
-        /// Local flash or better.
-        Fast = "fast",
-        /// Spinning or network disks.
-        Slow = "slow",
-    }
-}
-
-choice! {
     /// The level of a lint.
     "a lint level"
     pub enum LintLevel {

@@ -6,7 +6,7 @@ use cachewright_servers::catalog::{Release, VersionRange};
 
 use super::backup::BackupSpec;
 use super::common::{
-    BuildSpec, ConfigTable, CredentialsSpec, Disk, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
+    BuildSpec, ConfigTable, CredentialsSpec, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
 };
 use super::module::{DeclaredModule, LoadedModules};
 use super::platform::{ContainerSpec, ManagedSpec, Platform};
@@ -85,8 +85,6 @@ record! {
         purpose: optional Purpose,
         /// How many bytes clients write per second: a number, or a string such as `"5mb"`.
         write_rate: optional ByteSize,
-        /// The kind of disk that the data directory is on.
-        disk: optional Disk,
         /// The profiles that it uses: names under `profiles`. Later ones override earlier ones.
         profiles: optional Vec<Spanned<String>>,
         /// Server settings, with the names of the configuration file.

@@ -23,7 +23,7 @@ pub use self::backup::{BackupSpec, Repository};
 pub use self::baseline::{AcceptSpec, BaselineSpec};
 pub(crate) use self::common::{Allocator, AuthClients, ConfigEntry, ConfigTable, ObserverSpec};
 pub use self::common::{
-    BuildSpec, CredentialsSpec, Disk, HostSpec, HugePages, Lint, LintLevel, LintSpec, NodeSpec, ProfileSpec,
+    BuildSpec, CredentialsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec, NodeSpec, ProfileSpec,
     Purpose, Survives, TlsSpec,
 };
 pub use self::deployment::{DeploymentSpec, MonitorSpec, PinSpec, Replicas, TopologyKind, UserSpec};
