@@ -74,11 +74,11 @@ fn a_value_only_restarts_the_pods_that_get_it() {
         format!("architecture: standalone, master: {{persistence: {{enabled: false}}, {master}}}, {others}")
     };
     for (master, others, expected) in [
-        ("nodeSelector: {a: b}", "", "[app-redis-master restarts: nodeSelector.a, data]"),
-        ("resources: {requests: {cpu: 1}}", "", "[app-redis-master restarts: resources.requests.cpu, data]"),
-        ("podAnnotations: {a: b}", "", "[app-redis-master restarts: annotations.a, data]"),
-        ("", "replica: {nodeSelector: {a: b}}", "replica.nodeSelector.a"),
-        ("", "metrics: {resources: {limits: {cpu: 1}}}", "metrics.resources.limits.cpu"),
+        ("nodeSelector: {a: b}", "", "[app-redis-master restarts: pod template, data]"),
+        ("resources: {requests: {cpu: 1}}", "", "[app-redis-master restarts: pod template, data]"),
+        ("podAnnotations: {a: b}", "", "[app-redis-master restarts: pod template, data]"),
+        ("", "replica: {nodeSelector: {a: b}}", "replica.nodeSelector"),
+        ("", "metrics: {resources: {limits: {cpu: 1}}}", "metrics.resources"),
         ("service: {ports: {redis: 6380}}", "", "[app-redis-master: published ports]"),
         ("", "nameOverride: kv", "replacement"),
     ] {
@@ -90,7 +90,7 @@ fn a_value_only_restarts_the_pods_that_get_it() {
 fn an_enabled_subchart_is_the_same_server_whatever_values_it_gets() {
     let chart = "example/portal 1.0.0";
     for (added, expected) in [
-        ("master: {resources: {limits: {memory: 300Mi}}}", "master.resources.limits.memory"),
+        ("master: {resources: {limits: {memory: 300Mi}}}", "master.resources"),
         ("architecture: standalone", "architecture"),
         ("master: {configuration: hz 20}", "master.configuration"),
     ] {

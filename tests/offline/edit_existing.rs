@@ -67,7 +67,7 @@ fn diff_shows_settings_passwords_and_volumes_but_no_secrets() {
 fn diff_of_an_unread_script_is_not_clean() {
     let dir = temp_dir_with(&[("a.yaml", &compose("7.4", "entrypoint: /boot.sh"))]);
     let run = run_in(dir.path(), &["diff", "a.yaml", "a.yaml"]);
-    assert!(run.code == Some(3) && run.out.ends_with("1 server only partly compared\n"), "{run:?}");
+    assert!(run.code == Some(3) && run.out.ends_with("\nonly partly compared\n"), "{run:?}");
 }
 
 #[test]

@@ -16,6 +16,7 @@ mod catalog_cli;
 mod charts;
 mod check_formats;
 mod cli;
+mod comment_claims;
 mod compose_services;
 mod edit_existing;
 mod environments;

@@ -658,7 +658,7 @@ fn an_edit_of_terraform_shows_without_its_passwords() {
         server  removed  check first
           ! data-loss: server: the cache is deleted with its data; a cache with a new name starts empty
 
-    1 deployment changed, 1 node removed, 1 server only partly compared; worst risk: data-loss
+    removed servers, other changes, only partly compared; worst risk: data-loss
     "#);
 }
 
@@ -674,12 +674,12 @@ fn group(label: &str, arguments: &str) -> String {
 fn an_edit_for_which_terraform_deletes_a_cache_loses_data() {
     let moved = "moved {\n  from = aws_elasticache_replication_group.a\n  to = aws_elasticache_replication_group.b\n}\n";
     for (new, summary) in [
-        (group("a", "count = 0"), "1 node removed; worst risk: data-loss"),
+        (group("a", "count = 0"), "removed servers; worst risk: data-loss"),
         (group("a", "count = 1"), "no server changes"),
-        (group("a", "for_each = var.names"), "1 deployment changed; worst risk: unchecked"),
-        (group("a", "subnet_group_name = \"other\""), "replaced; worst risk: data-loss"),
-        (group("a", "security_group_ids = [\"sg-1\"]"), "1 deployment changed; worst risk: unchecked"),
-        (group("b", ""), "replaced; worst risk: data-loss"),
+        (group("a", "for_each = var.names"), "other changes; worst risk: unchecked"),
+        (group("a", "subnet_group_name = \"other\""), "replacement; worst risk: data-loss"),
+        (group("a", "security_group_ids = [\"sg-1\"]"), "other changes; worst risk: unchecked"),
+        (group("b", ""), "replacement; worst risk: data-loss"),
         (group("b", "") + moved, "no server changes"),
     ] {
         let dir = temp_dir_with(&[("old.tf", &group("a", "")), ("new.tf", &new)]);

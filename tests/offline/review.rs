@@ -163,7 +163,7 @@ fn assert_not_compared(edits: &[(&str, &str)]) {
 }
 
 /// The comment for a commit that edits `files` with a shell script.
-fn comment_for(files: &[(&str, &str)], edit: &str) -> String {
+pub(crate) fn comment_for(files: &[(&str, &str)], edit: &str) -> String {
     let team = Team::empty();
     for (name, text) in files {
         team.write(name, text);
@@ -191,13 +191,13 @@ fn more_access_and_other_code_are_at_the_top() {
         ("sed -i 's#redis:7.2.4#example/redis:7.2.5#' compose.yaml", &["image: different code"]),
         (
             "sed -i 's#redis-server \\(.*\\)#sh -c \"/a; redis-server \\1 --hz 20\"#' compose.yaml",
-            &["`program` set"],
+            &["other edits: `command` | restart, not assessed"],
         ),
         (
             "sed -i 's/mem_limit: 1g/mem_limit: 64m\\n    privileged: true/' compose.yaml",
-            &["memory limit", "`privileged` set | restart, not assessed"],
+            &["memory limit", "`privileged` | restart, not assessed"],
         ),
-        ("sed -i s/true/false/ apps/queue.yaml", &["`networkPolicy.enabled` changed"]),
+        ("sed -i s/true/false/ apps/queue.yaml", &["other edits: `networkPolicy.enabled`"]),
     ]);
 }
 
@@ -267,8 +267,11 @@ fn an_edit_that_no_reader_follows_is_named_if_its_path_or_line_names_an_engine()
     ]);
     assert_named(&[
         ("sed -i s/100mb/2gb/ helm/values/*", &["may store 2gb"]),
-        ("sed -i s/our-redis:1/our-redis:2/ compose.yaml", &["our-redis:2", "only partly compared"]),
-        ("sed -i 's#command: redis-server#command: /opt/redis-server#' compose.yaml", &["`program` set"]),
+        ("sed -i s/our-redis:1/our-redis:2/ compose.yaml", &["our-redis:2", "**Partly compared**"]),
+        (
+            "sed -i 's#command: redis-server#command: /opt/redis-server#' compose.yaml",
+            &["other edits: `command` | restart, not assessed"],
+        ),
     ]);
 }
 
@@ -312,7 +315,7 @@ fn a_password_in_an_odd_place_is_not_shown() {
         ("sed -i 's#redis:7.2.4#me:swordfish@example.com/&#' compose.yaml", &["image: different code"]),
         ("printf 'port 6379\\nrequirepass\\nswordfish\\n' >redis.conf", &["**error** in `redis.conf`"]),
         ("echo 'user app on +@all>swordfish' >redis.conf", &["this is not an ACL rule"]),
-        ("sed -i 's/mem_limit: 1g/&\\n    user: swordfish/' compose.yaml", &["`user` set"]),
+        ("sed -i 's/mem_limit: 1g/&\\n    user: swordfish/' compose.yaml", &["other edits: `user`"]),
     ]);
 }
 
@@ -334,9 +337,7 @@ fn the_restart_of_a_cache_without_a_volume_is_no_risk() {
     insta::assert_snapshot!(comment_for(&files, "sed -i s/300M/512M/ queue.yaml"), @"
     ### Cache changes
 
-    - **warning** in `queue.yaml`: `queue` has no `maxmemory`, so it is killed when it reaches its limit of 512M `[unlimited-memory]`
-
-    <details open><summary><code>queue.yaml</code>: restart of 1 node</summary>
+    <details open><summary><code>queue.yaml</code></summary>
 
     | server | change | cost |
     |---|---|---|
@@ -415,7 +416,7 @@ fn nothing_is_claimed_about_a_server_that_is_only_partly_read() {
     ] {
         for (old, new) in [(one, other), (other, one)] {
             let comment = comment_for(&[(name, old), ("edited", new)], &format!("mv edited {name}"));
-            let claims = ["New server", "new node", "removed", "data-loss", "startup"];
+            let claims = ["New server", "removed", "data-loss", "pod template", "start script"];
             assert!(
                 comment.contains(name) && !claims.iter().any(|claim| comment.contains(claim)),
                 "{comment}"
@@ -510,7 +511,7 @@ fn no_cost_is_claimed_that_the_files_rule_out() {
     assert!(renamed.contains("| restart |") && !renamed.contains("live"), "{renamed}");
     let edit = "sed -i 's/mem_limit: 1g/&\\n    profiles: [a]/' compose.yaml";
     let profile = comment_for(&[("compose.yaml", COMPOSE)], edit);
-    assert!(profile.contains("| no restart") && !profile.contains("restart of"), "{profile}");
+    assert!(profile.contains("| no restart") && !profile.contains("| restart"), "{profile}");
 }
 
 /// Adds the dotted paths of the keys below a table of the schema. A name that the user chooses is written as `name`.

@@ -117,7 +117,7 @@ fn a_configuration_file_needs_no_spec() {
         "to keep it: `acl-pubsub-default allchannels`",
         "restarts empty",
         "`locale-collate`",
-        "restart of 1 node",
+        "restart; worst risk: lockout",
     ];
     for line in expected {
         assert!(found.contains(line), "{line}\n{found}");

@@ -69,7 +69,7 @@ fn a_value_cannot_add_markup_to_a_pull_request_comment() {
         for event in Parser::new_ext(&comment, Options::ENABLE_TABLES) {
             let is_injected = match &event {
                 Event::Html(html) => {
-                    !["<details open><summary><code>new.toml</code>: 1 manual step first, restart of 1 node, with downtime</summary>", "</details>"]
+                    !["<details open><summary><code>new.toml</code> with downtime</summary>", "</details>"]
                         .contains(&html.trim())
                 }
                 Event::InlineHtml(_) | Event::Start(Tag::Link { .. } | Tag::Image { .. }) => true,

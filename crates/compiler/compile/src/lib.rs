@@ -59,7 +59,7 @@ use cachewright_servers::catalog::Release;
 pub use self::main_file::{MainFile, save_edits};
 
 /// The result of compiling a spec.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Compiled {
     /// The files that the diagnostics point into.
     pub sources: Sources,

@@ -17,7 +17,7 @@ const MIN_SPLIT_FILES: usize = 3;
 
 /// Runs `check` on the config files of one directory, which are in `stack`. A fragment only has its lines checked,
 /// and is not listed as a server.
-pub(super) fn check_loose_files(mut stack: Stack, check: impl Fn(&Stack) -> Compiled) -> Compiled {
+pub fn check_loose_files(mut stack: Stack, check: impl Fn(&Stack) -> Compiled) -> Compiled {
     let is_split = is_split_by_topic(&stack.servers) || has_only_variants(&stack.servers);
     let mut fragments = BTreeSet::new();
     for server in &mut stack.servers {

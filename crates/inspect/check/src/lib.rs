@@ -11,7 +11,7 @@ mod example;
 mod fragments;
 mod inventory;
 pub mod report;
-mod shared_server;
+pub mod shared_server;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -31,6 +31,7 @@ use cachewright_servers::catalog::Release;
 
 pub use self::environments::Repeats;
 pub use self::example::example_output;
+pub use self::fragments::check_loose_files;
 pub(crate) use self::inventory::{Coverage, ServerRow};
 use self::report::UncheckedRow;
 
@@ -78,7 +79,7 @@ pub fn check_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckO
         let check = |stack: &Stack| check_stack(stack, options.release, options.today);
         let mut checked = match inputs.format() {
             // Config files from a search may be only parts of a configuration.
-            InputFormat::Conf if !inputs.is_named() => fragments::check_loose_files(stack, check),
+            InputFormat::Conf if !inputs.is_named() => check_loose_files(stack, check),
             _ => check(&stack),
         };
         // A chart that could not be read already has a finding and a row. Its values file only adds its own mistakes.
@@ -110,7 +111,7 @@ pub fn check_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckO
 }
 
 /// Silences the advice for production if the file that it points into, or the stack's first file, is for development.
-fn silence_advice_for_development(checked: &mut Compiled, first_file: &Path, searched: &[PathBuf]) {
+pub fn silence_advice_for_development(checked: &mut Compiled, first_file: &Path, searched: &[PathBuf]) {
     silence::silence(checked, |diagnostic, sources| {
         let file = diagnostic.span().map(|span| Path::new(&sources.get(span.source).name));
         let mut files = file.into_iter().chain([first_file]);

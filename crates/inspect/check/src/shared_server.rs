@@ -28,7 +28,7 @@ impl Claim {
 }
 
 /// Reports each pair of specs once, in the later one. Either of them can silence the rule.
-pub(crate) fn check(specs: &mut [Compiled], today: Date) {
+pub fn check<'c>(specs: impl IntoIterator<Item = &'c mut Compiled>, today: Date) {
     let mut claims: BTreeMap<(String, u16), Claim> = BTreeMap::new();
     for Compiled { model, sources, diagnostics, .. } in specs {
         let Some(model) = model.as_ref() else { continue };

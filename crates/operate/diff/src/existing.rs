@@ -6,6 +6,9 @@
 //! A `Fleet` is one version of the input, as a model with a node for each process. A `Side` is one of its servers.
 //! `diff_existing` pairs the old servers with the new ones, and `server_changes` compares each pair. A *managed*
 //! container is one that a chart or an operator creates, so that its mounts and ports are unknown.
+//!
+//! A *modeled* server is our model of what a chart or an operator creates. Its labels, volume names and paths are made
+//! up. So against real manifests, only its settings and its version are compared.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,27 +20,33 @@ use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};
 use cachewright_change::wording::HIDDEN_NAME;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject, enabling_setting};
 use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Syntax, Tag};
-use cachewright_model::runtime::{NetworkMode, PublishedPort, Runtime, Storage, Values, Workload};
-use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig, ValueOrigin};
+use cachewright_model::runtime::{
+    DEFAULT_PORTS, Mount, NetworkMode, PublishedPort, Runtime, Storage, Values, Workload,
+};
+use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig, Topology, ValueOrigin};
 use cachewright_scan::existing::{Fleet, FleetMember, stated_release, substitute};
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
-    APPENDONLY, DIR, LOADMODULE, MAXMEMORY, MAXMEMORY_POLICY, PORT, RENAME_COMMAND, REPLICAOF, UNIX_SOCKET,
-    USER,
+    ACLFILE, APPENDONLY, DIR, LOADMODULE, MAXMEMORY, MAXMEMORY_POLICY, PORT, RENAME_COMMAND,
+    REPLICA_ANNOUNCE_IP, REPLICAOF, SAVE, SLAVEOF, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
+    UNIX_SOCKET, USER,
 };
 
 use super::new_servers::{self, RequiredLogin};
 use super::nodes::{MatchKey, NodePairs};
 use super::runtime::{
-    RuntimePart, has_same_digest, image_change, key_changes, names_change, port_text, project_change,
-    repository_and_tag, start_change,
+    RuntimePart, has_same_digest, image_change, names_change, port_text, project_change, repository_and_tag,
 };
 use super::{Diff, NodeDiff, ServerPair, groups, keys};
 
 /// The namespace that is assumed for a pod that states none. The tool that installs the pod may choose another.
 const DEFAULT_NAMESPACE: &str = "default";
 const MAY_EXIST_ON_BOTH_SIDES: &str = "the files could only be read in part, so it is not known whether this server is added, removed or changed";
+const ONLY_SETTINGS: &str = "only its settings and its version are compared, because one side is a chart or an operator, and the other is not";
+/// The settings whose values the model of a chart makes up.
+const MADE_UP_SETTINGS: [&str; 5] =
+    [ACLFILE, REPLICA_ANNOUNCE_IP, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE];
 
 /// Compares all servers and managed caches of two inputs. The spans of the changes point into the files of `new`.
 /// `release` is the version to assume for servers that do not state theirs.
@@ -83,6 +92,38 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
     diff
 }
 
+/// For each server of the old and of the new input, a name that it shares with its counterpart.
+pub(crate) fn paired_names(old: &Fleet, new: &Fleet) -> [Vec<String>; 2] {
+    let mut renamed: BTreeMap<&Path, &Path> = BTreeMap::new();
+    for (old_node, node) in pair_nodes(old, new).matched {
+        renamed.insert(old.member(&old_node).server.path(), new.member(&node).server.path());
+    }
+    let old_names =
+        old.stack.servers.iter().map(|server| renamed.get(server.path()).copied().unwrap_or(server.path()));
+    let new_names = new.stack.servers.iter().map(ExistingServer::path);
+    [
+        old_names.map(|name| name.display().to_string()).collect(),
+        new_names.map(|name| name.display().to_string()).collect(),
+    ]
+}
+
+/// Whether the files show the role of each server, and so the topology of each deployment.
+fn shows_roles(fleet: &Fleet) -> bool {
+    let has_monitored = fleet.model.servers().any(|set| matches!(set.topology, Topology::Sentinel { .. }));
+    AnyNode::all(&fleet.model).all(|node| {
+        let FleetMember { server, upstream, .. } = fleet.member(&node);
+        match server.kind {
+            ConfigKind::Server => {
+                let has_unknown_primary =
+                    upstream.is_none() && server.last_line(&[REPLICAOF, SLAVEOF]).is_some();
+                !server.may_set_unseen(REPLICAOF) && !has_unknown_primary
+            }
+            ConfigKind::Sentinel => has_monitored,
+            ConfigKind::Memcached | ConfigKind::Acl => true,
+        }
+    })
+}
+
 /// Finds the deployments that are replaced or get another topology. As for a spec, that is reported once and not for each
 /// node, so the changes are keyed by deployment and subject. Replaced nodes are taken out of `pairs`, and not compared.
 fn take_deployment_changes<'m>(
@@ -91,21 +132,24 @@ fn take_deployment_changes<'m>(
     pairs: &mut NodePairs<'m>,
 ) -> BTreeMap<(String, Subject), Change> {
     let mut changes = BTreeMap::new();
+    let shows_topology = shows_roles(old) && shows_roles(new);
     pairs.matched.retain(|(old_node, node)| {
         let before = Side::new(old, old_node);
         let after = Side::new(new, node);
+        if !before.is_like(&after) {
+            let change = Change::unreadable(Subject::Runtime("container"), ONLY_SETTINGS);
+            changes.insert((node.group_dir(), change.subject.clone()), change);
+            return true;
+        }
         let reason = replacement_reason(&before, &after);
         let change = match &reason {
             Some(reason) => {
                 let mut change = replacement(reason, after.server.declaration.span);
-                limit_data_risks(
-                    &mut change,
-                    if after.hides_settings() { None } else { before.keeps_data() },
-                );
+                limit_data_risks(&mut change, before.saves_to_volume());
                 Some(change)
             }
             // The first node represents its deployment.
-            None if node.id() == &node.deployment.nodes[0].id => {
+            None if shows_topology && node.id() == &node.deployment.nodes[0].id => {
                 groups::topology_change(old_node.deployment, node.deployment)
             }
             None => None,
@@ -210,8 +254,12 @@ fn pair_nodes<'m>(old: &'m Fleet, new: &'m Fleet) -> NodePairs<'m> {
     for depth in (1..=max_location_depth(old).max(max_location_depth(new))).rev() {
         keys.push(Box::new(move |model: &Model, node: &AnyNode<'m>| server(model, node).identity(depth)));
     }
-    // Two inputs with one server each describe the same server, whatever it is called.
-    if old.stack.servers.len() == 1 && new.stack.servers.len() == 1 {
+    // Two inputs with one server each describe the same server, whatever it is called. But of a chart that we do not know,
+    // only the name shows a server.
+    let has_only_guesses =
+        |fleet: &Fleet| AnyNode::all(&fleet.model).all(|node| Side::new(fleet, &node).is_guess());
+    let are_guesses = has_only_guesses(old) && has_only_guesses(new);
+    if old.stack.servers.len() == 1 && new.stack.servers.len() == 1 && !are_guesses {
         keys.push(Box::new(move |model: &Model, node: &AnyNode<'m>| server(model, node).ordinal.to_string()));
     }
     NodePairs::new(&old.model, &new.model, &[], &keys, &[])
@@ -224,16 +272,17 @@ fn replacement_reason(old: &Side<'_>, new: &Side<'_>) -> Option<String> {
     if before.platform != after.platform {
         return Some(format!("it moves from {} to {}", before.platform.title(), after.platform.title()));
     }
-    // Volumes and Services do not move to another Kubernetes namespace. The default one may only be assumed, so
-    // `namespace_change` reports a move from or to it.
-    if old.namespace() != new.namespace() && ![old.namespace(), new.namespace()].contains(&DEFAULT_NAMESPACE)
-    {
+    // Volumes and Services do not move to another Kubernetes namespace. `address_change` reports one that is only assumed.
+    if old.stated_namespace().zip(new.stated_namespace()).is_some_and(|(old, new)| old != new) {
         return Some("it moves to another namespace".to_owned());
     }
     // A StatefulSet names its volumes after itself. Its name is the first component of the server's path.
     let is_stateful = before.workload.is_some_and(|workload| workload.value == Workload::StatefulSet);
     let is_renamed = old.server.path().iter().next() != new.server.path().iter().next();
-    (is_stateful && is_renamed && !after.is_managed)
+    // A claim that the workload only refers to outlives the name.
+    let has_existing_claim =
+        new.data_mount().is_some_and(|mount| mount.storage == Storage::Persistent && mount.claim.is_none());
+    (is_stateful && is_renamed && !after.is_managed && !has_existing_claim)
         .then(|| "its nodes are renamed, and so get new, empty volumes".to_owned())
 }
 
@@ -255,7 +304,15 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
         // What could not be read may set it.
         Subject::Default(_) => !old.hides_settings() && !new.hides_settings(),
         // A chart that we do not know has defaults of its own. Its edited values are listed instead.
-        subject => ![old, new].iter().any(|side| side.is_guess() && side.assumes_default(subject)),
+        subject if [old, new].iter().any(|side| side.is_guess() && side.assumes_default(subject)) => false,
+        // Neither file has this setting, and what could not be read may do the same as the image on the other side.
+        subject if old.assumes_default(subject) && new.is_from_image(subject) => false,
+        subject if new.assumes_default(subject) && old.is_from_image(subject) => false,
+        Subject::Setting(name) if name == REPLICAOF => old.is_like(new),
+        Subject::Setting(name) if MADE_UP_SETTINGS.contains(&name.as_str()) => {
+            !old.is_modeled() && !new.is_modeled()
+        }
+        _ => true,
     });
     for change in &mut changes {
         mark_assumed_defaults(change, [old, new]);
@@ -277,14 +334,9 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
         }
     }
 
-    add_runtime_changes([old, new], has_known_versions, &mut changes);
-    // If only one side is managed, its host names are not known well enough to compare them.
-    if old.container().zip(new.container()).is_some_and(|(old, new)| old.is_managed == new.is_managed) {
-        changes.extend(if old.namespace() == new.namespace() {
-            names_change(old.server, new.server)
-        } else {
-            Some(namespace_change(old, new))
-        });
+    if old.is_like(new) {
+        add_runtime_changes([old, new], has_known_versions, &mut changes);
+        changes.extend(address_change(old, new));
     }
     // Up to `MAX_COPIES`, another number of copies shows as new or removed nodes instead.
     if old.copies != new.copies && old.copies.max(new.copies) > Fleet::MAX_COPIES {
@@ -292,15 +344,16 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
         changes.push(Change::new(Subject::Runtime("replicas"), ChangeClass::Changed, after, before));
     }
 
-    // If the container is replaced anyway, it gets all changes at once, and no commands are needed.
-    if new.server.runtime.as_ref().is_some_and(Runtime::is_container)
-        && changes.iter().any(Change::needs_restart)
-    {
+    // If the container is replaced anyway, it gets all changes at once, and no commands are needed. `sort` would plan a
+    // move to TLS with commands, so this comes after it.
+    let is_replaced = new.server.runtime.as_ref().is_some_and(Runtime::is_container)
+        && changes.iter().any(Change::needs_restart);
+    servers.sort(&mut changes);
+    if is_replaced {
         for change in changes.iter_mut().filter(|change| matches!(change.action, Some(Action::Commands(_)))) {
             change.action = Some(Action::Restart);
         }
     }
-    servers.sort(&mut changes);
 
     let keeps_data = if new.hides_settings() { None } else { old.keeps_data() };
     let is_emptied = old.has_no_volume() && new.is_alone() && changes.iter().any(Change::needs_restart);
@@ -312,7 +365,10 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
         changes.retain(|change| change.subject != Subject::Data);
     }
     for change in &mut changes {
-        limit_data_risks(change, keeps_data);
+        // Whatever the new server does at its start, it cannot load files that it does not see.
+        let moves_files =
+            [Harm::OtherVolume, Harm::OtherProject].iter().any(|harm| change.hazard == Some(harm.hazard()));
+        limit_data_risks(change, if moves_files { old.saves_to_volume() } else { keeps_data });
         // A note is advice for the old value, which may be another one.
         if old.assumes_default(&change.subject) {
             change.note = None;
@@ -324,11 +380,17 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
 
 /// Adds the changes of the container or unit around a server. `changes` has those of its configuration.
 fn add_runtime_changes([old, new]: [&Side<'_>; 2], has_known_versions: bool, changes: &mut Vec<Change>) {
-    let (Some(before), Some(after)) = (old.runtime(), new.runtime()) else { return };
+    let (Some(old_runtime), Some(new_runtime)) =
+        (old.runtime_with_ports_of(new), new.runtime_with_ports_of(old))
+    else {
+        return;
+    };
     // The container of a chart that we do not know is made up.
     if old.is_guess() || new.is_guess() {
         return;
     }
+    let before = (&old_runtime, old.sources());
+    let after = (&new_runtime, new.sources());
     let has_new_version =
         has_known_versions && changes.iter().any(|change| change.subject == Subject::Version);
     let hides_settings = old.hides_settings() || new.hides_settings();
@@ -336,26 +398,60 @@ fn add_runtime_changes([old, new]: [&Side<'_>; 2], has_known_versions: bool, cha
     let is_explained = !changes.is_empty() && !hides_settings;
 
     changes.extend(image_change(before, after, has_new_version));
-    changes.extend(RuntimePart::ALL.into_iter().filter_map(|part| part.change(before, after)));
+    for part in RuntimePart::ALL {
+        let Some(mut change) = part.change(before, after) else { continue };
+        if matches!(part, RuntimePart::Volumes)
+            && old.data_location().is_some_and(|place| Some(place) == new.data_location())
+        {
+            change.hazard = Some(Harm::OtherMount.hazard());
+        }
+        changes.push(change);
+    }
     changes.extend(project_change(before, after));
-    changes.extend(key_changes(before.0, after.0, is_explained));
+    changes.extend(old.values().zip(new.values()).and_then(|(old, new)| keys::chart_bump(old, new)));
 
-    // Any other reason for a restart tells the reader more than "the startup changed".
+    // What a pod that we cannot see has is not among its keys.
+    if old_runtime.is_managed == new_runtime.is_managed {
+        let [old_kind, new_kind] =
+            [&old_runtime, &new_runtime].map(|runtime| runtime.workload.map(|kind| kind.value));
+        let is_same_workload = old_kind == new_kind && old.server.path() == new.server.path();
+        changes.extend(keys::runtime_changes(&old_runtime, &new_runtime, is_same_workload, is_explained));
+    }
+    // Any other reason for a restart tells the reader more.
     if !changes.iter().any(Change::needs_restart) {
         let hazard = hides_settings.then(|| Harm::NotAssessed.hazard());
-        changes.extend(start_change(before.0, after.0).map(|change| Change { hazard, ..change }));
+        let edits = keys::start_changes(&old_runtime, &new_runtime).into_iter();
+        changes.extend(edits.map(|change| Change { hazard: hazard.clone(), ..change }));
+    }
+    // The keys of a model are not the user's. `value_changes` names the values that are.
+    if new.is_modeled() {
+        for change in
+            changes.iter_mut().filter(|change| keys::is_only_named(change) && change.needs_restart())
+        {
+            change.subject = Subject::Key("pod template".to_owned());
+            change.span = None;
+        }
+        changes.dedup_by(|a, b| a.subject == b.subject && keys::is_only_named(a));
     }
 }
 
-/// The change for a namespace that only one side states. The pod may already be in that namespace.
-fn namespace_change(old: &Side<'_>, new: &Side<'_>) -> Change {
-    let [live, wanted] = [old, new].map(|side| match side.namespace() {
-        DEFAULT_NAMESPACE => ComparedValue::Text("(default, or not stated)".to_owned()),
-        name if side.server.is_public(name) => ComparedValue::Text(name.to_owned()),
+/// The change of the names under which clients find a container. A namespace that only one side states is only a
+/// possible change, because the pod may already be in it.
+fn address_change(old: &Side<'_>, new: &Side<'_>) -> Option<Change> {
+    // If only one side is managed, its host names are not known well enough to compare them.
+    if old.container()?.is_managed != new.container()?.is_managed {
+        return None;
+    }
+    if old.namespace() == new.namespace() {
+        return names_change(old.server, new.server);
+    }
+    let [live, wanted] = [old, new].map(|side| match side.stated_namespace() {
+        None => ComparedValue::Text("(not stated)".to_owned()),
+        Some(name) if side.server.is_public(name) => ComparedValue::Text(name.to_owned()),
         _ => ComparedValue::Text(HIDDEN_NAME.to_owned()),
     });
-    Change::new(Subject::Runtime("namespace"), ChangeClass::Changed, wanted, live)
-        .risky(Harm::OtherNamespace.hazard())
+    let change = Change::new(Subject::Runtime("namespace"), ChangeClass::Changed, wanted, live);
+    Some(change.risky(Harm::OtherNamespace.hazard()))
 }
 
 /// Such as `redis 7.2`, or `redis 7` for a tag with only the `floating_major` version.
@@ -607,6 +703,23 @@ impl<'m> Side<'m> {
         self.container().is_some_and(|runtime| runtime.is_managed)
     }
 
+    fn is_modeled(&self) -> bool {
+        self.values().is_some()
+    }
+
+    /// Whether both are modeled, or neither is.
+    fn is_like(&self, other: &Side<'_>) -> bool {
+        self.is_modeled() == other.is_modeled()
+    }
+
+    /// Whether a setting comes from the image, and not from the user.
+    fn is_from_image(&self, subject: &Subject) -> bool {
+        let (Subject::Setting(name), Some(runtime)) = (subject, &self.server.runtime) else { return false };
+        let Some(span) = self.config.setting(name).origin.span() else { return true };
+        let line = self.sources().line_span(span);
+        runtime.image_directives.iter().any(|name| self.sources().line_span(*name) == line)
+    }
+
     /// Whether only the names of some values suggest this server, in a chart that we do not know.
     fn is_guess(&self) -> bool {
         self.hides_settings() && self.is_managed()
@@ -623,6 +736,49 @@ impl<'m> Side<'m> {
         } else {
             self.config.persists()
         }
+    }
+
+    /// Like [`Side::keeps_data`], but a server that is only partly read is taken at its word if it asks to save its keys.
+    fn saves_to_volume(&self) -> Option<bool> {
+        let asks_to_save = self.config.boolean(APPENDONLY) == Some(true)
+            || (self.config.saves_snapshots() == Some(true)
+                && self.config.setting(SAVE).origin != ValueOrigin::Default);
+        let has_volume = self.container().is_some_and(|runtime| {
+            runtime.has_known_mounts()
+                && runtime.mounts.iter().any(|mount| mount.storage == Storage::Persistent)
+        });
+        self.keeps_data().or((asks_to_save && has_volume).then_some(true))
+    }
+
+    /// The mount with its data directory. `None` if it has none, or if that is unknown.
+    fn data_mount(&self) -> Option<&Mount> {
+        self.container()?.mount_containing(self.config.text(DIR)?.as_ref())
+    }
+
+    /// The name of the volume with its data directory, followed by the path in that volume.
+    fn data_location(&self) -> Option<PathBuf> {
+        let mount = self.data_mount().filter(|mount| !mount.source.is_empty())?;
+        let volume: PathBuf = mount.source.iter().map(MappedText::as_str).collect();
+        Some(volume.join(PathBuf::from(self.config.text(DIR)?).strip_prefix(&mount.path).ok()?))
+    }
+
+    /// Whether it may listen on a port. A server that is only partly read is assumed to leave the default ports of other
+    /// kinds of servers to those.
+    fn may_listen_on(&self, port: u16) -> bool {
+        match self.server.endpoint(self.config).ports {
+            Some(ports) => ports.contains(&port),
+            None => port == self.node.node.port || !DEFAULT_PORTS.contains(&port),
+        }
+    }
+
+    /// Its runtime, with only the ports that lead to this server or to `other`, its counterpart. The Services of a pod also
+    /// have those of its other containers, such as a sentinel.
+    fn runtime_with_ports_of(&self, other: &Side<'_>) -> Option<Runtime> {
+        let mut runtime = self.server.runtime.clone()?;
+        if runtime.platform.has_pods() {
+            runtime.ports.retain(|port| self.may_listen_on(port.target) || other.may_listen_on(port.target));
+        }
+        Some(runtime)
     }
 
     /// Whether it is a pod whose data directory does not outlive it.
@@ -661,7 +817,8 @@ impl<'m> Side<'m> {
         } else {
             RequiredLogin::for_node(&self.node)
         };
-        let addresses = match self.container() {
+        let container = self.container().and(self.runtime_with_ports_of(self));
+        let addresses = match container {
             _ if self.has_only_socket() => vec!["its Unix socket only".to_owned()],
             Some(runtime) if runtime.network.is_some_and(|network| network.value == NetworkMode::Host) => {
                 vec!["the network of its host".to_owned()]
@@ -712,12 +869,13 @@ impl<'m> Side<'m> {
         Some((self.server.runtime.as_ref()?, self.sources()))
     }
 
+    fn stated_namespace(&self) -> Option<&str> {
+        let runtime = self.server.runtime.as_ref()?;
+        if runtime.is_namespace_assumed { None } else { runtime.namespace.as_deref() }
+    }
+
     fn namespace(&self) -> &str {
-        self.server
-            .runtime
-            .as_ref()
-            .and_then(|runtime| runtime.namespace.as_deref())
-            .unwrap_or(DEFAULT_NAMESPACE)
+        self.stated_namespace().unwrap_or(DEFAULT_NAMESPACE)
     }
 
     /// Where a user is named in its declarations. The spans are not resolved.
@@ -870,8 +1028,6 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
         a:/data, b:/backup => b:/data, a:/backup
           main/main: volumes, data-loss
         --replicaof main 6379 => --hz 10
-          copy: topology
-          main: topology
           copy/copy: replicaof
         replicas: 2 => replicas: 3
           pages/pages-2: server
@@ -886,10 +1042,10 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
         kv:1 => kv:2
           custom/custom: image, unchecked
         --appendonly yes => sh -c 'exec redis-server --appendonly yes'
-          main/main: startup
+          main/main: command
           copy: =>   copy:
             environment: [TZ=UTC]
-          main/copy: environment.TZ, unchecked
+          main/copy: environment, unchecked
           copy: =>   spare:
           main/copy: server, removal
           main/spare: server
@@ -904,7 +1060,7 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
         let compose = "services:\n  pages:\n    image: memcached:1.6.38\n    command: memcached -m 256\n";
         let text =
             describe_edits("compose.yaml", compose, &[("-m 256", "-m 512"), ("-m 256", "-m 256 -U 11211")]);
-        assert!(text.contains("udp-port, exposure") && !text.contains("startup"), "{text}");
+        assert!(text.contains("udp-port, exposure") && !text.contains("command"), "{text}");
     }
 
     #[test]
@@ -919,7 +1075,7 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
     fn an_annotation_of_a_pod_replaces_it() {
         let edits = [("metadata: {labels:", "metadata: {annotations: {restarted: now}, labels:")];
         let text = describe_edits("pods.yaml", PODS, &edits);
-        assert!(text.contains(": annotations.restarted"), "{text}");
+        assert!(text.contains(": annotations"), "{text}");
     }
 
     #[test]

@@ -1,23 +1,115 @@
 //! Reports edits of keys whose meaning cachewright does not know, such as `user` of a container or a value of a chart.
-//! Such keys are compared by fingerprint, because their values may be secret.
+//! They are compared by fingerprint, because their values may be secret. A report only names them: git shows the rest.
+
+use std::collections::BTreeMap;
 
 use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
-use cachewright_model::runtime::Values;
-use cachewright_model::{Fingerprint, KeyEdit};
+use cachewright_model::KeyEdit;
+use cachewright_model::runtime::{Runtime, Values};
 
-/// Turns an edit into a change. The change has no action, because only some callers know what the edit costs.
-pub(super) fn change(edit: &KeyEdit) -> Change {
-    let shown = |value: &Option<Fingerprint>| match value {
-        Some(value) => value.text.clone().map_or(ComparedValue::Unknown, ComparedValue::Text),
-        None => ComparedValue::Absent,
+const FIXED_KEY: &str = "Kubernetes cannot change this field, so the workload must be created again; its volumes stay as they are";
+
+/// The change of a key. It has no action, because only some callers know what the edit costs.
+fn change(name: &str, edit: &KeyEdit) -> Change {
+    // Only the name and the version of a chart have a text.
+    let [live, wanted] = match [&edit.old, &edit.new].map(|value| value.as_ref()?.text.clone()) {
+        [Some(old), Some(new)] => [old, new].map(ComparedValue::Text),
+        _ => [ComparedValue::Unknown, ComparedValue::Unknown],
     };
-    Change::new(Subject::Key(edit.path.clone()), ChangeClass::Changed, shown(&edit.new), shown(&edit.old))
+    Change::new(Subject::Key(name.to_owned()), ChangeClass::Changed, wanted, live)
         .with_span(edit.new.as_ref().map(|value| value.span))
         .risky(Harm::NotAssessed.hazard())
 }
 
-/// The edits of the values of a chart or an operator.
+/// Whether a change only names an edited key, without its values.
+pub(crate) fn is_only_named(change: &Change) -> bool {
+    matches!(change.subject, Subject::Key(_)) && change.live == ComparedValue::Unknown
+}
+
+/// Keeps one change for each key.
+fn merged(changes: impl IntoIterator<Item = Change>) -> Vec<Change> {
+    let mut by_subject = BTreeMap::new();
+    for change in changes {
+        by_subject.entry(change.subject.clone()).or_insert(change);
+    }
+    by_subject.into_values().collect()
+}
+
+/// The edits of the other keys of a container or unit, by their top-level key. `is_same_workload` is false if Kubernetes
+/// creates another workload, whose fixed keys are then free.
+///
+/// `is_explained` is true if all settings were read and some differ, so that their risks stand for those of the
+/// environment variables.
+pub(super) fn runtime_changes(
+    old: &Runtime,
+    new: &Runtime,
+    is_same_workload: bool,
+    is_explained: bool,
+) -> Vec<Change> {
+    // A service without `networks` is on the default network. With the key, it is only on those that it lists.
+    let leaves_default =
+        old.other_keys.find("networks").is_none() && !new.other_keys.contains("networks.default");
+    let mut edits = old.other_keys.edits(&new.other_keys);
+    // Of the edits of one key, the first is kept. That must be one that removes something.
+    edits.sort_by_key(|edit| edit.new.is_some());
+    let mut changes = Vec::new();
+    for edit in &edits {
+        let key = if edit.top_key() == Runtime::PROGRAM { Runtime::COMMAND } else { edit.top_key() };
+        let change = change(key, edit).action(Action::Restart);
+        changes.push(match key {
+            // `start_changes` reports an edit of the command, or of the environment as a whole.
+            _ if [Runtime::COMMAND, Runtime::ENVIRONMENT].contains(&edit.path.as_str()) => continue,
+            // A chart writes the variables.
+            Runtime::ENVIRONMENT if is_explained && new.values.is_some() => continue,
+            Runtime::ENVIRONMENT if is_explained => Change { hazard: None, ..change },
+            _ if Runtime::FIXED_KEYS.contains(&key) && is_same_workload => {
+                Change { hazard: None, ..change.action(Action::Manual("by hand".to_owned())).note(FIXED_KEY) }
+            }
+            // Compose leaves these out of the hash that decides whether it replaces a container (`ServiceHash`).
+            "depends_on" | "profiles" | "pull_policy" => {
+                change.action(Action::ByService("no restart".to_owned()))
+            }
+            "networks" if edit.new.is_none() || leaves_default => change.risky(Harm::LeftNetwork.hazard()),
+            _ => change,
+        });
+    }
+    merged(changes)
+}
+
+/// The edits of how the server is started. They need a new container or process even if all settings stay the same.
+pub(super) fn start_changes(old: &Runtime, new: &Runtime) -> Vec<Change> {
+    let mut edits = old.other_keys.edits(&new.other_keys);
+    edits.retain(|edit| [Runtime::COMMAND, Runtime::ENVIRONMENT].contains(&edit.top_key()));
+    let unseen = |path: &str| KeyEdit { path: path.to_owned(), old: None, new: None };
+    if !has_mounts_of(old, new) || !has_mounts_of(new, old) {
+        edits.push(unseen("mounts"));
+    }
+    if edits.is_empty() && !starts_same_way(old, new) {
+        edits.push(unseen("start script"));
+    }
+    merged(edits.iter().map(|edit| change(edit.top_key(), edit).action(Action::Restart)))
+}
+
+/// Whether `runtime` has every mount of `other`, whatever their sources are.
+fn has_mounts_of(runtime: &Runtime, other: &Runtime) -> bool {
+    other.mounts.iter().all(|wanted| {
+        runtime.mounts.iter().any(|mount| {
+            mount.path == wanted.path
+                && mount.storage == wanted.storage
+                && mount.is_read_only == wanted.is_read_only
+        })
+    })
+}
+
+/// Whether two start scripts run the server with the same config file, and in the same relation to their shell.
+fn starts_same_way(old: &Runtime, new: &Runtime) -> bool {
+    old.config_file.as_ref().map(|file| &file.value) == new.config_file.as_ref().map(|file| &file.value)
+        && old.is_last_command == new.is_last_command
+        && old.shell_parent.is_some() == new.shell_parent.is_some()
+}
+
+/// The edits of the values of a chart or an operator, by the first two parts of their paths, as in `master.resources`.
 ///
 /// Values that cachewright interprets already show as changes of the servers. If `has_server_changes`, they are not
 /// listed again.
@@ -37,13 +129,14 @@ pub(super) fn value_changes(old: &Values, new: &Values, has_server_changes: bool
             edits.push(edit);
         }
     }
-    edits.iter().filter(|edit| !is_bump(edit, old, new)).map(change).collect()
+    edits.retain(|edit| !is_bump(edit, old, new));
+    merged(edits.iter().map(|edit| change(&edit.path.split('.').take(2).collect::<Vec<_>>().join("."), edit)))
 }
 
 /// The change of the chart version, if that replaces the pods. It is then a change of each server, and not of the values.
 pub(super) fn chart_bump(old: &Values, new: &Values) -> Option<Change> {
     let edit = old.unread.edits(&new.unread).into_iter().find(|edit| is_bump(edit, old, new))?;
-    Some(change(&edit).action(Action::Restart))
+    Some(change(&edit.path, &edit).action(Action::Restart))
 }
 
 fn is_bump(edit: &KeyEdit, old: &Values, new: &Values) -> bool {

@@ -4,15 +4,18 @@
 //! project.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use cachewright_check::{check_loose_files, shared_server, silence_advice_for_development};
+use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Level, Tag};
 use cachewright_model::spec::Date;
 use cachewright_platforms::render_all;
 use cachewright_render::RenderOptions;
 use cachewright_render::output_dir::may_be_beside_output;
-use cachewright_scan::Stack;
-use cachewright_scan::repository::{Content, EditedOutput, EnvironmentPair, Revisions};
+use cachewright_scan::existing::check_stack;
+use cachewright_scan::repository::{Content, EditedOutput, Environment, EnvironmentPair, Revisions};
+use cachewright_scan::{InputFormat, Stack};
 use cachewright_servers::catalog::Release;
 
 use super::report::{DiffReport, EnvironmentReport};
@@ -80,7 +83,8 @@ enum Sides {
 ///
 /// `release` is the version to assume for servers that do not state theirs.
 pub fn compare(revisions: Revisions, release: Option<Release>, today: Date) -> Vec<EnvironmentDiff> {
-    let Revisions { environments, unread, outputs } = revisions;
+    let Revisions { mut environments, unread, outputs } = revisions;
+    add_findings_between_specs(&mut environments, today);
     let mut all = Vec::new();
     for output in outputs {
         if let Some(obstacle) = output_obstacle(&output, &environments) {
@@ -103,6 +107,31 @@ pub fn compare(revisions: Revisions, release: Option<Release>, today: Date) -> V
     }
     all.sort_by(|a, b| a.path.cmp(&b.path));
     all
+}
+
+/// Adds what `check` only finds with all specs of a revision together.
+fn add_findings_between_specs(environments: &mut [EnvironmentPair], today: Date) {
+    let mut old_side: Vec<&mut Environment> = Vec::new();
+    let mut new_side: Vec<&mut Environment> = Vec::new();
+    for pair in environments {
+        match pair {
+            EnvironmentPair::New(new) => new_side.push(new),
+            EnvironmentPair::Deleted(old) => old_side.push(old),
+            EnvironmentPair::Kept { old, new } => {
+                old_side.push(old);
+                new_side.push(new);
+            }
+        }
+    }
+    for mut side in [old_side, new_side] {
+        // The order decides which of two specs gets the finding.
+        side.sort_by(|a, b| a.path.cmp(&b.path));
+        let specs = side.into_iter().filter_map(|environment| match &mut environment.content {
+            Content::Spec(compiled) => Some(&mut **compiled),
+            Content::Files(_) => None,
+        });
+        shared_server::check(specs, today);
+    }
 }
 
 /// Checks an edited output directory of `render`. The diff of a spec only describes that directory if the files there
@@ -138,6 +167,10 @@ fn without_servers(stack: &Stack) -> Stack {
 
 fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) -> EnvironmentDiff {
     let has_same_files = matches!(&pair, EnvironmentPair::Kept { old, new } if old.has_same_files(new));
+    let (EnvironmentPair::New(environment)
+    | EnvironmentPair::Deleted(environment)
+    | EnvironmentPair::Kept { new: environment, .. }) = &pair;
+    let format = environment.format;
     let (path, status, old, new) = match pair {
         EnvironmentPair::New(new) => (new.name(), Status::New, None, Some(new.content)),
         EnvironmentPair::Deleted(old) => (old.name(), Status::Deleted, Some(old.content), None),
@@ -152,10 +185,17 @@ fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) ->
         }
     };
 
-    let stacks = |old, new| compare_stacks(old, new, release, today).map(Some);
+    let check = |stack: &Stack| check_found_stack(stack, format, &path, release, today);
+    let stacks = |old, new| compare_stacks([old, new], check, release, today);
     let specs = |result: Result<_, InvalidSide>| Ok(Some(Sides::Specs(Box::new(result?))));
     let sides = match (old, new) {
-        (Some(Content::Spec(_)), _) if has_same_files => Ok(None),
+        // The edit of another spec can add a finding to this one. Errors in unchanged files never fail the run.
+        (Some(Content::Spec(old)), Some(Content::Spec(new)))
+            if has_same_files
+                && (old.diagnostics.iter().eq(new.diagnostics.iter()) || new.checked_model().is_none()) =>
+        {
+            Ok(None)
+        }
         (Some(Content::Spec(old)), Some(Content::Spec(new))) => specs(SpecComparison::new(Some(*old), *new)),
         // A spec is never compared with other files. It counts as new, or below as deleted.
         (_, Some(Content::Spec(new))) => specs(SpecComparison::new(None, *new)),
@@ -172,16 +212,43 @@ fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) ->
     EnvironmentDiff { path, status, sides }
 }
 
-fn compare_stacks(old: Stack, new: Stack, release: Option<Release>, today: Date) -> Result<Sides, Obstacle> {
+/// What `check .` reports for a stack. `path` is the name of its environment.
+fn check_found_stack(
+    stack: &Stack,
+    format: Option<InputFormat>,
+    path: &Path,
+    release: Option<Release>,
+    today: Date,
+) -> Compiled {
+    let check = |stack: &Stack| check_stack(stack, release, today);
+    let mut checked = if format == Some(InputFormat::Conf) {
+        check_loose_files(stack.clone(), check)
+    } else {
+        check(stack)
+    };
+    // Advice that does not apply to a file for development is not something that a commit hides.
+    let silenced = checked.silenced.clone();
+    silence_advice_for_development(&mut checked, path, &[".".into()]);
+    Compiled { silenced, ..checked }
+}
+
+/// Returns `None` if nothing changes. What neither side could read then does not matter, because an edit of it is named
+/// as not compared.
+fn compare_stacks(
+    [old, new]: [Stack; 2],
+    check: impl Fn(&Stack) -> Compiled,
+    release: Option<Release>,
+    today: Date,
+) -> Result<Option<Sides>, Obstacle> {
     // The servers of a file that parses on only one side would look removed, or new.
     let before = unparsed_files(&old);
     let after = unparsed_files(&new);
     if before != after {
         return Err(if after.is_subset(&before) { Obstacle::WasInvalid } else { Obstacle::Invalid(None) });
     }
-    let mut comparison = StackComparison::new(old, new, release, today);
-    comparison.drop_old_gaps();
-    Ok(Sides::Stacks(Box::new(comparison)))
+    let results = [check(&old), check(&new)];
+    let comparison = StackComparison::from_checked([old, new], results, release, today);
+    Ok(if comparison.is_unchanged() { None } else { Some(Sides::Stacks(Box::new(comparison))) })
 }
 
 /// The names of the files that have syntax errors.

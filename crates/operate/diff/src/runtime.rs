@@ -1,5 +1,5 @@
-//! Compares what surrounds a server that has no spec: the image, limits, ports, mounts and startup of its container or
-//! systemd unit. The server's own settings are compared in `existing.rs`.
+//! Compares what surrounds a server that has no spec: the image, limits, ports and mounts of its container or
+//! systemd unit. The server's own settings are compared in `existing.rs`, and all other keys in `keys.rs`.
 //!
 //! In a `Runtime`, `values` is the input of the chart or operator that creates the pod, if any. `is_managed` means
 //! that the pod itself could not be seen, so that its mounts and ports are unknown.
@@ -11,13 +11,10 @@ use cachewright_change::risks::Harm;
 use cachewright_change::wording::HIDDEN_NAME;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Subject};
 use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Spanned};
-use cachewright_model::KeyEdit;
 use cachewright_model::runtime::{
     Mount, NetworkMode, PortScope, ProjectName, PublishedPort, Runtime, Storage,
 };
 use cachewright_scan::ExistingServer;
-
-use crate::keys;
 
 /// A property of a container or unit that is compared as a set of entries. Reports show its serialized name.
 #[derive(Clone, Copy, strum::IntoStaticStr)]
@@ -33,9 +30,6 @@ pub(super) enum RuntimePart {
     Volumes,
     #[strum(serialize = "other mounts")]
     OtherMounts,
-    #[strum(serialize = "emptyDir volumes")]
-    EmptyDirs,
-    Tmpfs,
     #[strum(serialize = "read-only root")]
     ReadOnlyRoot,
     Secrets,
@@ -61,6 +55,8 @@ enum RuntimeValue<'a> {
         source: Vec<&'a Path>,
         path: &'a Path,
     },
+    /// A volume that a chart creates. Our model of the chart makes up its name.
+    VolumeOfChart(&'a Path),
     Enabled,
 }
 
@@ -75,7 +71,11 @@ impl<'a> Entry<'a> {
         Entry { value, spans: vec![span] }
     }
 
-    fn mount(mount: &'a Mount) -> Self {
+    fn mount(mount: &'a Mount, runtime: &Runtime) -> Self {
+        let is_made_up = |name: &MappedText| name.provenance() == Provenance::Derived;
+        if runtime.values.is_some() && matches!(mount.source.as_slice(), [name] if is_made_up(name)) {
+            return Entry::new(RuntimeValue::VolumeOfChart(&mount.path), mount.span);
+        }
         // As a path, `./data/` is the same as `./data`.
         let source = mount.source.iter().map(|name| Path::new(name.as_str())).collect();
         let spans = mount.source.iter().map(MappedText::span).chain([mount.span]).collect();
@@ -84,15 +84,13 @@ impl<'a> Entry<'a> {
 }
 
 impl RuntimePart {
-    pub(super) const ALL: [Self; 10] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::MemoryLimit,
         Self::OpenFilesLimit,
         Self::Ports,
         Self::Network,
         Self::Volumes,
         Self::OtherMounts,
-        Self::EmptyDirs,
-        Self::Tmpfs,
         Self::ReadOnlyRoot,
         Self::Secrets,
     ];
@@ -152,7 +150,7 @@ impl RuntimePart {
                 let only_adds = !old_volumes.is_empty() && has_all(&self.entries(new), &old_volumes);
                 vec![if only_adds { Harm::OtherMount } else { Harm::OtherVolume }]
             }
-            Self::OtherMounts | Self::EmptyDirs | Self::Tmpfs => vec![Harm::OtherMount],
+            Self::OtherMounts => vec![Harm::OtherMount],
             Self::Secrets => vec![Harm::OtherSecret],
         }
     }
@@ -181,14 +179,19 @@ impl RuntimePart {
                 let networks = runtime.network.iter().filter(|network| network.value != NetworkMode::Shared);
                 networks.map(|network| Entry::new(Network(network.value), network.span)).collect()
             }
-            Self::Volumes => mounts(Storage::Persistent).filter(is_for_data).map(Entry::mount).collect(),
+            Self::Volumes => mounts(Storage::Persistent)
+                .filter(is_for_data)
+                .map(|mount| Entry::mount(mount, runtime))
+                .collect(),
             Self::OtherMounts => {
-                mounts(Storage::Persistent).filter(|mount| !is_for_data(mount)).map(Entry::mount).collect()
+                let files = mounts(Storage::Persistent).filter(|mount| !is_for_data(mount));
+                let mut all: Vec<&Mount> = files.chain(mounts(Storage::Memory)).collect();
+                // In Compose, these come with the image. A chart has its own, which change with its version.
+                if runtime.platform.has_pods() && runtime.values.is_none() {
+                    all.extend(mounts(Storage::Ephemeral));
+                }
+                all.into_iter().map(|mount| Entry::mount(mount, runtime)).collect()
             }
-            // In Compose, these come with the image. A chart has its own, which change with its version.
-            Self::EmptyDirs if !runtime.platform.has_pods() || runtime.values.is_some() => Vec::new(),
-            Self::EmptyDirs => mounts(Storage::Ephemeral).map(Entry::mount).collect(),
-            Self::Tmpfs => mounts(Storage::Memory).map(Entry::mount).collect(),
             Self::ReadOnlyRoot => {
                 runtime.read_only_root.iter().map(|span| Entry::new(Enabled, *span)).collect()
             }
@@ -246,7 +249,9 @@ fn shown(entries: &[Entry<'_>], (runtime, sources): Side<'_>) -> ComparedValue {
     {
         return written(entries, sources);
     }
-    let texts: Vec<String> = entries.iter().map(|entry| entry.value.in_pod()).collect();
+    let mut texts: Vec<String> = entries.iter().map(|entry| entry.value.in_pod()).collect();
+    // Several Services often have the same port.
+    texts.dedup();
     ComparedValue::Text(texts.join(", "))
 }
 
@@ -259,6 +264,7 @@ impl RuntimeValue<'_> {
             RuntimeValue::Port { scope, published, target, .. } => port_text(*scope, *published, *target),
             RuntimeValue::Network(NetworkMode::Host) => "host".to_owned(),
             RuntimeValue::Network(_) | RuntimeValue::Enabled => "set".to_owned(),
+            RuntimeValue::VolumeOfChart(path) => format!("a volume of the chart at {}", path.display()),
             RuntimeValue::Mount { source, path } if source.is_empty() => path.display().to_string(),
             RuntimeValue::Mount { source, path } => {
                 let source: PathBuf = source.iter().collect();
@@ -363,12 +369,7 @@ fn publishes(runtime: &Runtime, port: &PublishedPort) -> bool {
 }
 
 /// Formats the name of an image without revealing confidential parts.
-fn shown_image(image: &MappedText, (runtime, sources): Side<'_>) -> ComparedValue {
-    // `latest` is our guess for a chart whose version is not stated.
-    let is_guess = image.ends_with(":latest") && !sources.slice(image.span()).contains("latest");
-    if runtime.values.is_some() && is_guess {
-        return ComparedValue::Text("(the default of its chart)".to_owned());
-    }
+fn shown_image(image: &MappedText, sources: &Sources) -> ComparedValue {
     let is_public = !image.has(Provenance::Confidential) && !image.is_secret();
     let text = if is_public { image.as_str().to_owned() } else { sources.quote(image.span()) };
     ComparedValue::Text(without_login(text))
@@ -378,8 +379,13 @@ fn shown_image(image: &MappedText, (runtime, sources): Side<'_>) -> ComparedValu
 /// the version already reports it.
 pub(super) fn image_change(old: Side<'_>, new: Side<'_>, has_new_version: bool) -> Option<Change> {
     let (before, after) = old.0.image_name.as_ref().zip(new.0.image_name.as_ref())?;
-    // For an unknown chart, the image is a guess from the values, which are compared separately.
-    if old.0.is_managed || new.0.is_managed || before.as_str() == after.as_str() {
+    // For an unknown chart, the image is a guess from the values, which are compared separately. So is `latest` for a chart
+    // whose version we do not know.
+    let is_guess = |image: &MappedText, (runtime, sources): Side<'_>| {
+        let is_default = image.ends_with(":latest") && !sources.slice(image.span()).contains("latest");
+        runtime.is_managed || (runtime.values.is_some() && is_default)
+    };
+    if is_guess(before, old) || is_guess(after, new) || before.as_str() == after.as_str() {
         return None;
     }
     let [(old_repository, old_tag), (repository, tag)] =
@@ -387,7 +393,7 @@ pub(super) fn image_change(old: Side<'_>, new: Side<'_>, has_new_version: bool) 
     if has_new_version && old_repository == repository {
         return None;
     }
-    let (live, wanted) = unknown_if_equal(shown_image(before, old), shown_image(after, new));
+    let (live, wanted) = unknown_if_equal(shown_image(before, old.1), shown_image(after, new.1));
     let change = Change::new(Subject::Runtime("image"), ChangeClass::Changed, wanted, live);
     let is_same = (old_repository, old_tag) == (repository, tag) || has_same_digest(before, after);
     let harm = if old_repository == repository { Harm::NotAssessed } else { Harm::OtherCode };
@@ -418,79 +424,6 @@ pub(super) fn repository_and_tag(image: &str) -> (&str, &str) {
     let name_start = image.rfind('/').unwrap_or(0);
     let end = image[name_start..].find([':', '@']).map_or(image.len(), |end| name_start + end);
     (&image[..end], image.get(end + 1..).unwrap_or("latest"))
-}
-
-/// The edits of all other keys of a container or unit. `is_explained` is true if all settings were read and some differ, so
-/// that their risks stand for those of the environment variables.
-pub(super) fn key_changes(old: &Runtime, new: &Runtime, is_explained: bool) -> Vec<Change> {
-    // What an unknown chart or an operator adds is not among its keys.
-    if old.is_managed != new.is_managed {
-        return Vec::new();
-    }
-    // A service without `networks` is on the default network. With the key, it is only on those that it lists.
-    let leaves_default =
-        old.other_keys.find("networks").is_none() && !new.other_keys.contains("networks.default");
-    let values = old.values.as_ref().zip(new.values.as_ref());
-    let mut changes = Vec::from_iter(values.and_then(|(old, new)| keys::chart_bump(old, new)));
-    for edit in old.other_keys.edits(&new.other_keys) {
-        let change = keys::change(&edit).action(Action::Restart);
-        changes.push(match edit.top_key() {
-            // `start_change` reports an edit of the command, or of the environment as a whole.
-            _ if [Runtime::COMMAND, Runtime::ENVIRONMENT].contains(&edit.path.as_str()) => continue,
-            // A chart writes the variables, and its values show the edit.
-            Runtime::ENVIRONMENT if is_explained && new.values.is_some() => continue,
-            Runtime::ENVIRONMENT if is_explained => Change { hazard: None, ..change },
-            key if Runtime::FIXED_KEYS.contains(&key) => {
-                let note = "Kubernetes cannot change this field of an existing workload, so the workload must be created again; its volumes stay as they are";
-                Change { hazard: None, ..change.action(Action::Manual("by hand".to_owned())).note(note) }
-            }
-            // Compose leaves these out of the hash that decides whether it replaces a container (`ServiceHash`).
-            "depends_on" | "profiles" | "pull_policy" => change.action(Action::ByService("no restart".to_owned())),
-            "networks" if edit.new.is_none() || leaves_default => change.risky(Harm::LeftNetwork.hazard()),
-            _ => change,
-        });
-    }
-    changes
-}
-
-/// An edit of how the server is started. It needs a new container or process even if all settings stay the same.
-pub(super) fn start_change(old: &Runtime, new: &Runtime) -> Option<Change> {
-    let mut edits = old.other_keys.edits(&new.other_keys);
-    edits.retain(|edit| [Runtime::COMMAND, Runtime::ENVIRONMENT].contains(&edit.top_key()));
-    let span = edits.iter().find_map(|edit| Some(edit.new.as_ref()?.span));
-    let mut parts: Vec<&str> = edits.iter().map(KeyEdit::top_key).collect();
-    parts.dedup();
-    if !has_mounts_of(old, new) || !has_mounts_of(new, old) {
-        parts.push("mounts");
-    }
-    if parts.is_empty() && !starts_same_way(old, new) {
-        parts.push("script");
-    }
-    if parts.is_empty() {
-        return None;
-    }
-    let parts = ComparedValue::Text(format!("new {}", parts.join(", ")));
-    let change =
-        Change::new(Subject::Runtime("startup"), ChangeClass::Changed, parts, ComparedValue::Unknown);
-    Some(change.action(Action::Restart).with_span(span))
-}
-
-/// Whether `runtime` has every mount of `other`, whatever their sources are.
-fn has_mounts_of(runtime: &Runtime, other: &Runtime) -> bool {
-    other.mounts.iter().all(|wanted| {
-        runtime.mounts.iter().any(|mount| {
-            mount.path == wanted.path
-                && mount.storage == wanted.storage
-                && mount.is_read_only == wanted.is_read_only
-        })
-    })
-}
-
-/// Whether two start scripts run the server with the same config file, and in the same relation to their shell.
-fn starts_same_way(old: &Runtime, new: &Runtime) -> bool {
-    old.config_file.as_ref().map(|file| &file.value) == new.config_file.as_ref().map(|file| &file.value)
-        && old.is_last_command == new.is_last_command
-        && old.shell_parent.is_some() == new.shell_parent.is_some()
 }
 
 /// The name that Compose uses: the declared `name`, or else that of the directory.

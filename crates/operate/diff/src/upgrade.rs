@@ -17,7 +17,6 @@ use cachewright_model::{Deployment, Topology};
 use cachewright_servers::catalog::{Engine, VersionRange, supported_minors};
 use toml_edit::{DocumentMut, Item, Table, value};
 
-use crate::findings::finding_key;
 use crate::{FindingState, Findings};
 
 /// Why an upgrade cannot be previewed or written.
@@ -257,10 +256,11 @@ pub(crate) fn new_diagnostics(old: &Diagnostics, new: &FixOutcome) -> Vec<Findin
 }
 
 /// The diagnostics that only `new` has. Their fixes are dropped, because those refer to the upgraded text, which is not
-/// the file on disk.
-fn added_diagnostics(old: &Diagnostics, new: &Diagnostics) -> impl Iterator<Item = Diagnostic> {
-    let known: BTreeSet<_> = old.iter().map(finding_key).collect();
-    let added = new.iter().filter(move |diagnostic| !known.contains(&finding_key(diagnostic)));
+/// the file on disk. Titles count here: an upgrade from one vulnerable version to another must say so.
+pub(crate) fn added_diagnostics(old: &Diagnostics, new: &Diagnostics) -> impl Iterator<Item = Diagnostic> {
+    let key = |diagnostic: &Diagnostic| (diagnostic.rule, diagnostic.title.clone(), diagnostic.owner.clone());
+    let known: BTreeSet<_> = old.iter().map(key).collect();
+    let added = new.iter().filter(move |diagnostic| !known.contains(&key(diagnostic)));
     added.map(|diagnostic| Diagnostic { fix: None, ..diagnostic.clone() })
 }
 

@@ -25,7 +25,7 @@ pub struct Environment {
     pub path: PathBuf,
     pub content: Content,
     /// `None` for a spec.
-    pub(super) format: Option<InputFormat>,
+    pub format: Option<InputFormat>,
     /// The `.env` or `.tfvars` files with their contents. They may hold secrets, so they are not among the sources.
     variable_files: Vec<(PathBuf, Option<Vec<u8>>)>,
 }

@@ -11,12 +11,14 @@ use cachewright_change::{Action, Change, ComparedValue, Risk, Subject, wording};
 use cachewright_diagnostic::escape::markdown::{code, html_text, text};
 use cachewright_diagnostic::output::messages::Message;
 use cachewright_diagnostic::{Level, Tag};
-use cachewright_plan::Operation;
 use cachewright_plan::report::describe;
+use cachewright_plan::{Operation, Step};
 
-use super::{ChangeGroup, DiffReport, EnvironmentReport, describe_access, first_of, sections};
+use super::{
+    ChangeGroup, DiffReport, EnvironmentReport, describe_access, finding_messages, first_of, sections,
+};
 use crate::repository::Obstacle;
-use crate::{FindingState, NewServers, NodeDiff};
+use crate::{FindingState, NewServers, NodeDiff, keys};
 
 /// GitHub refuses a comment of more than 65,536 characters. This leaves room for a workflow's own lines.
 const MAX_BYTES: usize = 60_000;
@@ -25,6 +27,10 @@ const MAX_UNFOLDED_BYTES: usize = 1500;
 const TOO_LONG: &str = "\nThe rest is too long for a comment. Run `cachewright diff` to see it.\n";
 /// How many environments, settings or users a line names.
 const MAX_NAMES: usize = 8;
+/// How many keys the row for other edits names.
+const MAX_KEYS: usize = 20;
+/// How many lines say why one environment is only partly compared.
+const MAX_REASONS: usize = 3;
 /// How many files the line "Not compared" names.
 const MAX_FILES: usize = 50;
 /// The room for each kind of concern, so that a flood of one kind cannot push the others out of the comment.
@@ -96,6 +102,7 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
         report.diff.new_servers.iter().map(new_servers_line).collect()
     });
     out += &list("Secrets to create first", environments, new_secrets_lines);
+    out += &list("Partly compared", environments, partly_compared_lines);
     out += &not_compared_line(environments);
     if out.len() > MAX_BYTES {
         // Cut after the last whole line that fits.
@@ -103,21 +110,15 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
         return out + TOO_LONG;
     }
 
-    for environment in environments {
-        let Some(report) = &environment.changes else { continue };
-        let details = table(&rows(report)) + &cachewright_plan::report::markdown(&report.steps);
-        if details.is_empty() {
-            continue;
+    for (indexes, rows) in rows_by_environments(environments) {
+        let sharing: Vec<&EnvironmentReport<'_>> =
+            indexes.iter().map(|index| &environments[*index]).collect();
+        let mut details = table(&rows);
+        // Steps name their nodes, so environments never share them.
+        if let [EnvironmentReport { changes: Some(report), .. }] = sharing[..] {
+            details += &cachewright_plan::report::markdown(&report.steps);
         }
-        // Other files do not say enough about how their servers are replaced.
-        let has_downtime = report.is_spec && report.diff.nodes.iter().any(NodeDiff::has_downtime);
-        let downtime = if has_downtime { ", with downtime" } else { "" };
-        // Markdown is not rendered inside `<summary>`. `<code>` keeps GitHub from turning `@name` into a mention.
-        let title = format!(
-            "<code>{}</code>: {}{downtime}",
-            html_text(&environment.name),
-            html_text(&environment.summary())
-        );
+        let title = first_of(&sharing.into_iter().map(title).collect::<Vec<_>>(), MAX_FILES);
         let open = if out.len() + details.len() <= MAX_UNFOLDED_BYTES { " open" } else { "" };
         let section = format!("\n<details{open}><summary>{title}</summary>\n{details}\n</details>\n");
         if out.len() + section.len() > MAX_BYTES {
@@ -128,8 +129,62 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
     out
 }
 
-/// The names of the files whose edits were not compared. Git shows their lines. If an environment has a table of changes, the
-/// title of that table says what is missing instead.
+/// Each row once, by the indexes of the environments that have it. So an edit of a shared layer is in one table.
+fn rows_by_environments(environments: &[EnvironmentReport<'_>]) -> BTreeMap<Vec<usize>, Vec<Row>> {
+    let mut in_order = Vec::new();
+    let mut owners: BTreeMap<Row, Vec<usize>> = BTreeMap::new();
+    let mut tables: BTreeMap<Vec<usize>, Vec<Row>> = BTreeMap::new();
+    for (index, environment) in environments.iter().enumerate() {
+        let Some(report) = &environment.changes else { continue };
+        let rows = rows(report);
+        // New servers have steps, but no rows.
+        if rows.is_empty() && !report.steps.is_empty() {
+            tables.insert(vec![index], Vec::new());
+        }
+        for row in rows {
+            owners.entry(row.clone()).or_default().push(index);
+            in_order.push(row);
+        }
+    }
+    for row in in_order {
+        if let Some(mut indexes) = owners.remove(&row) {
+            indexes.dedup();
+            tables.entry(indexes).or_default().push(row);
+        }
+    }
+    tables
+}
+
+/// An environment in the title of a table. Markdown is not rendered inside `<summary>`, and `<code>` keeps GitHub from
+/// turning `@name` into a mention.
+fn title(environment: &EnvironmentReport<'_>) -> String {
+    let mut title = format!("<code>{}</code>", html_text(&environment.name));
+    if let Some(fate) = environment.fate() {
+        let _ = write!(title, " ({})", html_text(&fate));
+    }
+    // Other files do not say enough about how their servers are replaced.
+    let has_downtime =
+        |report: &DiffReport<'_>| report.is_spec && report.diff.nodes.iter().any(NodeDiff::has_downtime);
+    if environment.changes.as_ref().is_some_and(has_downtime) {
+        title += " with downtime";
+    }
+    title
+}
+
+/// The first reasons why the rest of the comment may be incomplete for an environment. If there is no rest, the environment
+/// is listed as not compared instead.
+fn partly_compared_lines(report: &DiffReport<'_>) -> Vec<String> {
+    if rows(report).is_empty() && report.diff.new_servers.is_empty() {
+        return Vec::new();
+    }
+    let messages = finding_messages(&report.diff).into_iter().map(|(_, finding)| finding.message);
+    let gaps = messages.filter(|message| message.rule.has_tag(Tag::Unchecked)).map(|gap| gap.fields.message);
+    let unread = report.diff.deployments.iter().filter(|(_, change)| !change.class.is_compared());
+    let reasons = unread.filter_map(|(name, change)| Some(format!("`{name}`: {}", change.note.as_ref()?)));
+    reasons.chain(gaps).take(MAX_REASONS).map(|reason| text(&reason)).collect()
+}
+
+/// The names of the files whose edits were not compared. Git shows their lines.
 fn not_compared_line(environments: &[EnvironmentReport<'_>]) -> String {
     let is_unread = |report: &DiffReport<'_>| report.diff.is_partial() && rows(report).is_empty();
     let mut names = Vec::new();
@@ -286,7 +341,8 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
         for finding in &section.messages {
             let Message { rule, level, fields, .. } = &finding.message;
             let kind = match level {
-                _ if finding.state == FindingState::Fixed || rule.has_tag(Tag::Unchecked) => continue,
+                _ if matches!(finding.state, FindingState::Fixed | FindingState::Remaining) => continue,
+                _ if rule.has_tag(Tag::Unchecked) => continue,
                 Level::Error => ConcernKind::Error,
                 Level::Warning => ConcernKind::Finding(finding.label()),
                 _ => continue,
@@ -298,6 +354,9 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
     // Steps repeat the risks of their changes, and add their own.
     for step in &report.steps {
         for warning in &step.risks {
+            if warning.risk == Risk::DataLoss && only_empties_cache(step, report) {
+                continue;
+            }
             if listed_risks.insert((step.group.clone(), warning.risk)) {
                 add(&step.group, ConcernKind::from_risks(&[warning.risk]), &warning.reason);
             }
@@ -307,6 +366,19 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
         }
     }
     all
+}
+
+/// Whether a step restarts servers that save nothing, and are neither a store nor a queue. `apply` asks before it does
+/// that, but for a reviewer, the row "restarts empty" says enough.
+fn only_empties_cache(step: &Step, report: &DiffReport<'_>) -> bool {
+    let restarts_empty =
+        |change: &Change| change.subject == Subject::Data && !change.has_risk(Risk::DataLoss);
+    matches!(step.operation, Operation::Restart(_))
+        && report.diff.nodes.iter().any(|NodeDiff { node, changes, .. }| {
+            // An empty replica can be promoted, which only a cache can afford.
+            let is_harmless = node.deployment.is_cache() || !node.deployment.has_replicas();
+            node.group_dir() == step.group && is_harmless && changes.iter().any(restarts_empty)
+        })
 }
 
 /// A section with the `lines` of all environments. Equal lines are merged. Empty if there are no lines.
@@ -333,6 +405,7 @@ fn is_not_assessed(change: &Change) -> bool {
 }
 
 /// A row of the table of changes. The cells are Markdown.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Row {
     server: String,
     change: String,
@@ -342,7 +415,13 @@ struct Row {
 /// The changes of an environment, without those that the top of the comment has: new servers, and what is not compared.
 fn rows(report: &DiffReport<'_>) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
+    let mut other_keys = Vec::new();
     for (name, section) in sections(report) {
+        let has_only_files = section
+            .groups
+            .iter()
+            .flat_map(|group| &group.changes)
+            .all(|change| change.subject == Subject::Files);
         for ChangeGroup { nodes, changes } in section.groups {
             let is_whole = nodes.iter().all(|node| node.deployment.nodes.len() == nodes.len());
             let server = if is_whole {
@@ -352,29 +431,42 @@ fn rows(report: &DiffReport<'_>) -> Vec<Row> {
             };
             for change in changes {
                 let is_new_server = change.subject == Subject::Server && change.live == ComparedValue::Absent;
-                if is_new_server || !change.class.is_compared() {
+                // The list of changed files only matters if nothing else explains it.
+                let is_explained = change.subject == Subject::Files && !has_only_files;
+                if is_new_server || is_explained || !change.class.is_compared() {
+                    continue;
+                }
+                if !report.is_spec && keys::is_only_named(change) {
+                    // An edit that Kubernetes refuses is at the top.
+                    if !matches!(change.action, Some(Action::Manual(_))) {
+                        other_keys.push((server.clone(), change));
+                    }
                     continue;
                 }
                 let mut cell = format!("{} {}", code(&change.subject.to_string()), values(change));
                 if let Some(note) = &change.note {
                     let _ = write!(cell, " ({})", text(note));
                 }
-                let cost = cost(change);
-                // The edited keys of a manifest or a chart can be many, so they share a row.
-                match rows.last_mut() {
-                    Some(last)
-                        if matches!(change.subject, Subject::Key(_))
-                            && last.server == server
-                            && last.cost == cost =>
-                    {
-                        let _ = write!(last.change, ", {cell}");
-                    }
-                    _ => rows.push(Row { server: server.clone(), change: cell, cost }),
-                }
+                rows.push(Row { server: server.clone(), change: cell, cost: cost(change) });
             }
         }
     }
+    rows.extend(other_keys_row(&other_keys));
     rows
+}
+
+/// One row for the keys that are only named, each with the cell of its server. Git shows their values.
+fn other_keys_row(edits: &[(String, &Change)]) -> Option<Row> {
+    // The row has the cost of the first edit that restarts a server, and the servers with that cost.
+    let (_, costliest) = edits.iter().find(|(_, change)| change.needs_restart()).or(edits.first())?;
+    let affected = edits.iter().filter(|(_, change)| change.needs_restart() == costliest.needs_restart());
+    let servers: BTreeSet<String> = affected.map(|(server, _)| server.clone()).collect();
+    let names: BTreeSet<String> = edits.iter().map(|(_, change)| code(&change.subject.to_string())).collect();
+    Some(Row {
+        server: first_of(&Vec::from_iter(servers), MAX_NAMES),
+        change: format!("other edits: {}", first_of(&Vec::from_iter(names), MAX_KEYS)),
+        cost: cost(costliest),
+    })
 }
 
 fn values(change: &Change) -> String {

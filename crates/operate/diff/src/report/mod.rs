@@ -59,14 +59,17 @@ pub struct DiffReport<'a> {
 
 impl DiffReport<'_> {
     fn summary(&self) -> DiffSummary {
-        let summary = DiffSummary::new(&self.diff, &self.steps, self.model);
-        // Without a spec, nothing says that the servers restart one at a time.
-        DiffSummary { is_rolling: summary.is_rolling && self.is_spec, ..summary }
+        DiffSummary::new(&self.diff, &self.steps, self.model)
+    }
+
+    /// How much there is to do, in one line. Only a spec says for certain how many nodes there are.
+    fn work(&self) -> String {
+        if self.is_spec { counted_work(self.summary()) } else { kinds_of_work(self.summary()) }
     }
 
     /// The last line of a report.
     fn totals(&self) -> String {
-        with_worst_risk(summary(self.summary()), Some(self))
+        with_worst_risk(self.work(), Some(self))
     }
 }
 
@@ -91,18 +94,26 @@ impl EnvironmentReport<'_> {
     fn summary(&self) -> String {
         let work = match (&self.obstacle, &self.changes) {
             (Some(obstacle), _) => format!("not compared: {obstacle}"),
-            (None, Some(report)) => summary(report.summary()),
+            (None, Some(report)) => report.work(),
             (None, None) => NO_CHANGES.to_owned(),
         };
-        match &self.status {
-            Status::Kept => work,
-            Status::New => format!("new; {work}"),
-            Status::Deleted if self.changes.as_ref().is_some_and(|report| report.is_spec) => {
-                format!("deleted, which by itself stops no server; {work}")
-            }
-            Status::Deleted => format!("no longer declared; {work}"),
-            Status::Moved(old) => format!("was {}; {work}", old.display()),
+        match self.fate() {
+            Some(fate) => format!("{fate}; {work}"),
+            None => work,
         }
+    }
+
+    /// What has happened to its main file. `None` if that is still in its place.
+    fn fate(&self) -> Option<String> {
+        Some(match &self.status {
+            Status::Kept => return None,
+            Status::New => "new".to_owned(),
+            Status::Deleted if self.changes.as_ref().is_some_and(|report| report.is_spec) => {
+                "deleted, which by itself stops no server".to_owned()
+            }
+            Status::Deleted => "no longer declared".to_owned(),
+            Status::Moved(old) => format!("was {}", old.display()),
+        })
     }
 }
 
@@ -184,7 +195,9 @@ struct FindingMessage {
 impl FindingMessage {
     fn label(&self) -> &'static str {
         match self.state {
-            FindingState::Reported | FindingState::Former => self.message.level.name(),
+            FindingState::Reported | FindingState::Remaining | FindingState::Former => {
+                self.message.level.name()
+            }
             FindingState::Fixed => "fixed",
             FindingState::Silenced => "silenced",
         }
@@ -255,8 +268,25 @@ fn finding_messages(diff: &Diff<'_>) -> Vec<(String, FindingMessage)> {
     all
 }
 
-/// How much there is to do, in one line.
-fn summary(summary: DiffSummary) -> String {
+fn kinds_of_work(summary: DiffSummary) -> String {
+    let other_changes =
+        summary.changed_otherwise + summary.files_only + summary.changed_deployments + summary.other_edits;
+    let parts = [
+        (summary.errors, "errors to fix first"),
+        (summary.replaced, "replacement"),
+        (summary.needs_migration, "data migration"),
+        (summary.restarted, "restart"),
+        (summary.changed_at_runtime, "live changes"),
+        (summary.added, "new servers"),
+        (summary.removed, "removed servers"),
+        (other_changes, "other changes"),
+        (summary.partly_compared, "only partly compared"),
+    ];
+    let parts: Vec<&str> = parts.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text).collect();
+    if parts.is_empty() { NO_CHANGES.to_owned() } else { parts.join(", ") }
+}
+
+fn counted_work(summary: DiffSummary) -> String {
     let DiffSummary {
         errors,
         manual_steps,

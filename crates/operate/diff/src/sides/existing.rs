@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cachewright_compile::Compiled;
-use cachewright_compile::fix::{DiagnosticKey, EditedFile, diagnostic_key};
+use cachewright_compile::fix::EditedFile;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, Tag};
 use cachewright_model::spec::Date;
 use cachewright_scan::existing::{Fleet, check_stack, stated_release};
@@ -15,23 +15,20 @@ use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::catalog::{Engine, Release, VersionRange, supported_minors};
 
 use super::{CompareError, UpgradeRequest};
-use crate::findings::finding_key;
+use crate::existing::paired_names;
+use crate::findings::CheckedSide;
 use crate::report::DiffReport;
-use crate::upgrade::{UpgradeError, is_known_version, target_engine};
+use crate::upgrade::{UpgradeError, added_diagnostics, is_known_version, target_engine};
 use crate::{Diff, FindingState, Findings, diff_existing};
 
 /// Two states of the same servers.
 pub struct StackComparison {
     old: Fleet,
     pub new: Fleet,
-    /// The gaps of the old state.
-    old_findings: Compiled,
-    /// The gaps of the new state, and the findings that the edit adds.
-    new_findings: Compiled,
-    /// Identifies all findings of the old state, including those that are not in `old_findings`.
-    old_keys: BTreeSet<DiagnosticKey>,
-    /// The findings that the edit hides from `check`.
-    silenced: Option<Findings>,
+    old_checked: CheckedSide,
+    new_checked: CheckedSide,
+    /// The findings that the edit adds, without gaps.
+    added: Diagnostics,
     /// The version to assume for servers that do not state theirs.
     release: Option<Release>,
 }
@@ -39,19 +36,18 @@ pub struct StackComparison {
 impl StackComparison {
     /// `release` is the version to assume for servers that do not state theirs.
     pub fn new(old: Stack, new: Stack, release: Option<Release>, today: Date) -> Self {
-        // Two inputs with one server each describe the same server. Findings name their server, so the old one gets the
-        // new name, or all findings would look new.
-        let mut renamed = old.clone();
-        if let ([old], [new]) = (renamed.servers.as_mut_slice(), new.servers.as_slice()) {
-            old.declaration.value.clone_from(&new.declaration.value);
-        }
-        let mut old_findings = check_stack(&renamed, release, today);
-        let mut new_findings = check_stack(&new, release, today);
-        let assumed = assumed_release(&new_findings);
-        let old_keys = old_findings.diagnostics.iter().map(diagnostic_key).collect();
-        let silenced = Findings::newly_silenced(Some(&old_findings), &new_findings);
-        keep_new_findings_and_gaps(&mut old_findings, &mut new_findings);
+        let results = [&old, &new].map(|stack| check_stack(stack, release, today));
+        Self::from_checked([old, new], results, release, today)
+    }
 
+    /// Like [`StackComparison::new`], with the results of `check` for both stacks.
+    pub(crate) fn from_checked(
+        [old, new]: [Stack; 2],
+        [mut old_result, mut new_result]: [Compiled; 2],
+        release: Option<Release>,
+        today: Date,
+    ) -> Self {
+        let assumed = assumed_release(&new_result);
         // A server without a version gets the version of the same server on the other side. Otherwise, its defaults
         // would seem to change.
         let old_releases = stated_releases(&old, release);
@@ -67,30 +63,39 @@ impl StackComparison {
         };
         let old = Fleet::assuming(old, |server: &ExistingServer| release_of(server, &new_releases), today);
         let new = Fleet::assuming(new, |server: &ExistingServer| release_of(server, &old_releases), today);
-        StackComparison { old, new, old_findings, new_findings, old_keys, silenced, release }
+
+        drop_uncounted_peers(&mut old_result);
+        drop_uncounted_peers(&mut new_result);
+        let [old_names, new_names] = paired_names(&old, &new);
+        let old_checked = CheckedSide::new(old_result, old_names);
+        let new_checked = CheckedSide::new(new_result, new_names);
+        let added =
+            new_checked.added_since(&old_checked).into_iter().filter(|found| !is_gap(found)).collect();
+        StackComparison { old, new, old_checked, new_checked, added, release }
     }
 
-    /// If no server changes, drops the "could not be read" findings that both sides have. Call this only if edits of the
-    /// unread files are reported in another way.
-    pub(crate) fn drop_old_gaps(&mut self) {
-        let has_findings =
-            !self.old_findings.diagnostics.is_empty() || !self.new_findings.diagnostics.is_empty();
-        if has_findings && diff_existing(&self.old, &self.new, self.release).is_empty() {
-            self.old_findings.diagnostics = Diagnostics::default();
-            self.new_findings
-                .diagnostics
-                .retain_mut(|finding| !self.old_keys.contains(&diagnostic_key(finding)));
-        }
+    /// Whether no server changes, and the edit adds no finding and no gap.
+    pub(crate) fn is_unchanged(&self) -> bool {
+        diff_existing(&self.old, &self.new, self.release).is_empty()
+            && self.new_checked.added_since(&self.old_checked).is_empty()
+            && self.new_checked.silenced_since(&self.old_checked).is_none()
     }
 
+    /// The changes, the findings that the edit adds or silences, and the gaps. Those of the old state only count if the
+    /// new one has none.
     pub fn diff(&self) -> Diff<'_> {
         let mut diagnostics = Vec::new();
-        for (side, state) in
-            [(&self.old_findings, FindingState::Former), (&self.new_findings, FindingState::Reported)]
-        {
-            diagnostics.extend(Findings::new(side.diagnostics.clone(), &side.sources, state));
+        let new_result = &self.new_checked.result;
+        let old_result = &self.old_checked.result;
+        let mut reported: Diagnostics =
+            new_result.diagnostics.iter().filter(|found| is_gap(found)).cloned().collect();
+        if reported.is_empty() {
+            let gaps = old_result.diagnostics.iter().filter(|found| is_gap(found)).cloned().collect();
+            diagnostics.extend(Findings::new(by_file(gaps), &old_result.sources, FindingState::Former));
         }
-        diagnostics.extend(self.silenced.clone());
+        reported.append(self.added.clone());
+        diagnostics.extend(Findings::new(by_file(reported), &new_result.sources, FindingState::Reported));
+        diagnostics.extend(self.new_checked.silenced_since(&self.old_checked));
         Diff { diagnostics, ..diff_existing(&self.old, &self.new, self.release) }
     }
 
@@ -111,7 +116,7 @@ impl StackComparison {
 
     /// The files with the new versions in their image tags. Fails for a tag whose new form is not certain.
     pub fn retagged_files(&self) -> Result<BTreeMap<PathBuf, EditedFile>, UpgradeError> {
-        if self.new_findings.diagnostics.has_errors() {
+        if self.added.has_errors() {
             return Err(UpgradeError::HasErrors);
         }
         let sources = &self.old.stack.sources;
@@ -205,36 +210,17 @@ fn drop_uncounted_peers(Compiled { servers, sources, diagnostics, .. }: &mut Com
     let read_in_full = servers.iter().filter(|server| server.unknowns.is_empty());
     let spans: BTreeSet<_> = read_in_full.map(|server| sources.resolve(server.name.span)).collect();
     diagnostics.retain_mut(|found| {
-        !(found.rule.has_tag(Tag::Unchecked)
-            && found.span().is_some_and(|span| spans.contains(&sources.resolve(span))))
+        !(is_gap(found) && found.span().is_some_and(|span| spans.contains(&sources.resolve(span))))
     });
 }
 
-/// Keeps only the gaps, and in `new` the findings that the edit adds. If both sides have the same gap, or gaps in the
-/// same deployment, only the new side keeps them.
-///
-/// It also clears the owner of each finding, so that reports list it under its file.
-fn keep_new_findings_and_gaps(old: &mut Compiled, new: &mut Compiled) {
-    drop_uncounted_peers(old);
-    drop_uncounted_peers(new);
-    let old_keys: BTreeSet<_> = old.diagnostics.iter().map(finding_key).collect();
-    let new_keys: BTreeSet<_> = new.diagnostics.iter().map(diagnostic_key).collect();
-    let is_gap = |diagnostic: &Diagnostic| diagnostic.rule.has_tag(Tag::Unchecked);
-    let owners_with_new_gaps: Vec<_> = new
-        .diagnostics
-        .iter()
-        .filter(|found| is_gap(found))
-        .filter_map(|found| found.owner.clone())
-        .collect();
-    old.diagnostics.retain_mut(|found| {
-        let is_reported = found.owner.take().is_some_and(|owner| owners_with_new_gaps.contains(&owner));
-        is_gap(found) && !is_reported && !new_keys.contains(&diagnostic_key(found))
-    });
-    new.diagnostics.retain_mut(|found| {
-        let is_new = !old_keys.contains(&finding_key(found));
-        found.owner = None;
-        is_gap(found) || is_new
-    });
+fn is_gap(finding: &Diagnostic) -> bool {
+    finding.rule.has_tag(Tag::Unchecked)
+}
+
+/// Clears the owner of each finding, so that reports list it under its file.
+fn by_file(findings: Diagnostics) -> Diagnostics {
+    findings.into_iter().map(|finding| Diagnostic { owner: None, ..finding }).collect()
 }
 
 impl UpgradeRequest<'_> {
@@ -251,7 +237,11 @@ impl UpgradeRequest<'_> {
         for side in [stack, &upgraded] {
             Fleet::new(side.clone(), self.from, today).map_err(CompareError::Fleet)?;
         }
-        Ok(StackComparison::new(stack.clone(), upgraded, self.from, today))
+        let mut comparison = StackComparison::new(stack.clone(), upgraded, self.from, today);
+        let [old, new] =
+            [&comparison.old_checked, &comparison.new_checked].map(|side| &side.result.diagnostics);
+        comparison.added = added_diagnostics(old, new).filter(|found| !is_gap(found)).collect();
+        Ok(comparison)
     }
 
     /// Gives the selected servers the requested engine and version, in memory.

@@ -128,7 +128,12 @@ impl SpecComparison {
         for finding in silenced.flat_map(|findings| findings.diagnostics.iter()) {
             changes.deployments.retain(|(_, change)| change.subject != lint_subject(finding.rule.name));
         }
-        self.new.report(&self.old, Diff { diagnostics: self.findings.clone(), ..changes })
+        let mut diagnostics = self.findings.clone();
+        // An old error only matters if there is something to apply.
+        if changes.is_empty() {
+            diagnostics.retain(|findings| findings.state != FindingState::Remaining);
+        }
+        self.new.report(&self.old, Diff { diagnostics, ..changes })
     }
 }
 

@@ -278,7 +278,9 @@ impl MountSpec {
             (_, None) => MountSource::Anonymous,
         };
         let target = entry["target"].text()?.clone();
-        Some(MountSpec { source, target, is_read_only: entry["read_only"].is_true(), span: entry.span })
+        // The span of a mapping is only its first key, which says nothing about the mount.
+        let span = entry["target"].span;
+        Some(MountSpec { source, target, is_read_only: entry["read_only"].is_true(), span })
     }
 
     /// Parses `[SOURCE:]TARGET[:OPTIONS]` or the long syntax.

@@ -118,8 +118,13 @@ pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -
     if version > chart.last_known
         && let Some(stated) = &release.version
     {
-        let reason = format!("cachewright only knows its chart up to version {}", chart.last_known);
-        release.unknowns.push(Unknown::new(UnknownScope::Version, stated.span(), reason).help(RENDER_HELP));
+        // Tables and comments only show the first reason, and no help.
+        let reason = format!(
+            "cachewright only knows its chart up to version {}, so check the output of `helm template`",
+            chart.last_known
+        );
+        let unknown = Unknown::new(UnknownScope::Version, stated.span(), reason).help(RENDER_HELP);
+        release.unknowns.insert(0, unknown);
     }
 
     let read = rendering.read();

@@ -95,7 +95,8 @@ fn read_all(
 }
 
 fn add_chart_facts(server: &mut ExistingServer, origin: &ChartOrigin) {
-    server.unknowns.extend(origin.unknowns.iter().cloned());
+    // They come first, because they may explain the others.
+    server.unknowns.splice(0..0, origin.unknowns.iter().cloned());
     if let Some(runtime) = &mut server.runtime {
         runtime.shards = origin.shards;
         runtime.values = Some(origin.values.clone());

@@ -1,0 +1,322 @@
+//! The pull request comment claims only what both sides of an edit show, and says each thing once. `review.rs` tests that
+//! it misses nothing.
+
+use std::collections::BTreeMap;
+
+use insta::assert_snapshot;
+use serde_json::Value;
+
+use crate::review::comment_for;
+use crate::support::team::Team;
+
+const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {name: app-redis, namespace: app}
+spec:
+  chart:
+    spec: {chart: redis, version: 22.0.1, sourceRef: {kind: HelmRepository, name: bitnami}}
+  values:
+    architecture: standalone
+    auth: {enabled: false}
+";
+
+/// The workload of [`RELEASE`], with the names that the real chart gives it.
+const WORKLOAD: &str = r#"apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: app-redis-master, namespace: app}
+spec:
+  serviceName: app-redis-headless
+  selector: {matchLabels: {app: redis}}
+  template:
+    metadata: {labels: {app: redis}}
+    spec:
+      securityContext: {runAsUser: 999}
+      containers:
+        - name: redis
+          image: docker.io/bitnami/redis:8.2.0
+          command: [redis-server, --dir, /data, --appendonly, "yes", --save, "", --protected-mode, "no",
+            --rename-command, FLUSHDB, "", --rename-command, FLUSHALL, ""]
+          resources: {limits: {memory: 192Mi}}
+          volumeMounts: [{name: redis-data, mountPath: /data}]
+  volumeClaimTemplates:
+    - metadata: {name: redis-data}
+      spec: {resources: {requests: {storage: 8Gi}}}
+"#;
+
+const COMPOSE: &str = "services:
+  cache:
+    image: redis:7.2.4
+    command: redis-server --save 30 1
+    mem_limit: 512m
+    volumes: [old:/data, logs:/logs]
+";
+
+/// The comment for a commit that replaces the text of one file.
+fn comment_between(name: &str, old: &str, new: &str) -> String {
+    assert_ne!(old, new);
+    comment_for(&[(name, old), ("edited", new)], &format!("mv edited {name}"))
+}
+
+fn spec(name: &str, address: &str, deployment: &str) -> String {
+    format!("format = 1\nname = '{name}'\nhosts.a.address = '{address}'\n{deployment}\nhosts = ['a']\n")
+}
+
+#[test]
+fn a_chart_and_its_manifests_are_compared_by_settings_and_version() {
+    assert_snapshot!(comment_between("app.yaml", RELEASE, WORKLOAD), @"
+    ### Cache changes
+
+    **Not compared:** `app.yaml`
+    ");
+    let edited = WORKLOAD.replace("8.2.0", "8.2.1").replace("--dir,", "--hz, '20', --dir,");
+    assert_snapshot!(comment_between("app.yaml", RELEASE, &edited), @"
+    ### Cache changes
+
+    **Partly compared**
+
+    - `app.yaml`: `app-redis-master`: only its settings and its version are compared, because one side is a chart or an operator, and the other is not
+
+    <details open><summary><code>app.yaml</code></summary>
+
+    | server | change | cost |
+    |---|---|---|
+    | `app-redis-master` | `version` `redis 8.2.0 → redis 8.2.1` | restart |
+    | `app-redis-master` | `hz` `10 → 20` | restart |
+
+    </details>
+    ");
+    let reverse = comment_between("app.yaml", &edited, RELEASE);
+    assert!(
+        reverse.contains("`hz`") && !reverse.contains("volume") && !reverse.contains("manual"),
+        "{reverse}"
+    );
+}
+
+#[test]
+fn nothing_that_the_model_of_a_chart_makes_up_is_shown() {
+    let values =
+        "    tls: {enabled: true}\n    master: {persistence: {existingClaim: kept}, podLabels: {a: b}}\n";
+    assert_snapshot!(comment_between("app.yaml", RELEASE, &format!("{RELEASE}{values}")), @"
+    ### Risks
+
+    - **data-loss** in `app-redis-master` of `app.yaml`: volumes: the server then loads what is in the new place, or starts empty; check that the right data is there
+    - **lockout** in `app-redis-master` of `app.yaml`: port: clients without TLS are disconnected, and can no longer connect; see who is connected
+    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: by hand; Kubernetes cannot change this field, so the workload must be created again; its volumes stay as they are
+
+    <details open><summary><code>app.yaml</code></summary>
+
+    | server | change | cost |
+    |---|---|---|
+    | `app-redis-master` | `port` `6379 → 0` | restart |
+    | `app-redis-master` | `tls-port` `0 → 6379` | restart |
+    | `app-redis-master` | `volumes` `a volume of the chart at /data → kept at /data` | restart |
+    | `app-redis-master` | other edits: `pod template` | restart, not assessed |
+
+    </details>
+    ");
+}
+
+#[test]
+fn a_newer_chart_points_to_helm_template() {
+    let newer = RELEASE.replace("22.0.1", "25.0.1");
+    assert_snapshot!(comment_between("app.yaml", RELEASE, &newer), @"
+    ### Cache changes
+
+    **Partly compared**
+
+    - `app.yaml`: `app-redis-master` is only partly checked: cachewright only knows its chart up to version 22.0.7, so check the output of `helm template`
+
+    <details open><summary><code>app.yaml</code></summary>
+
+    | server | change | cost |
+    |---|---|---|
+    | `app-redis-master` | `version` `redis 8.2.0 → redis (version not stated)` | restart, not assessed |
+    | `app-redis-master` | `chart version` `22.0.1 → 25.0.1` | restart, not assessed |
+
+    </details>
+    ");
+    let team = Team::empty();
+    team.write("app.yaml", &newer);
+    assert!(team.run("cachewright check .", 0).contains("`helm template`"));
+}
+
+#[test]
+fn a_server_and_its_sentinel_have_their_own_ports() {
+    let old =
+        RELEASE.replace("architecture: standalone", "sentinel: {enabled: true, service: {type: ClusterIP}}");
+    let comment = comment_between("app.yaml", &old, &old.replace("ClusterIP", "LoadBalancer"));
+    let rows: Vec<&str> = comment.lines().filter(|line| line.contains("`published ports`")).collect();
+    assert_snapshot!(rows.join("\n"), @"
+    | `app-redis-node` | `published ports` `6379 (in the cluster) → 6379 (load balancer)` | apply the Service |
+    | `sentinels-mymaster` | `published ports` `26379 (in the cluster) → 26379 (load balancer)` | apply the Service |
+    ");
+}
+
+#[test]
+fn a_topology_needs_the_roles_of_both_sides() {
+    let old = "services:\n  a: {image: redis:8.2}\n  b: {image: redis:8.2, command: --replicaof a 6379}\n";
+    for (command, changes) in
+        [("--hz 10", true), ("--include /unseen.conf", false), ("--replicaof $A 6379", false)]
+    {
+        let comment = comment_between("compose.yaml", old, &old.replace("--replicaof a 6379", command));
+        assert_eq!(comment.contains("topology"), changes, "{comment}");
+    }
+}
+
+#[test]
+fn other_keys_share_one_row_without_their_values() {
+    let keys = "securityContext: {runAsUser: 999}\n          imagePullPolicy: Always\n          volumeMounts";
+    let edited = WORKLOAD.replace("volumeMounts", keys).replace("8Gi", "9Gi");
+    assert_snapshot!(comment_between("app.yaml", WORKLOAD, &edited), @"
+    ### Cache changes
+
+    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: by hand; Kubernetes cannot change this field, so the workload must be created again; its volumes stay as they are
+
+    <details open><summary><code>app.yaml</code></summary>
+
+    | server | change | cost |
+    |---|---|---|
+    | `app-redis-master` | other edits: `imagePullPolicy`, `securityContext` | restart, not assessed |
+
+    </details>
+    ");
+}
+
+#[test]
+fn another_data_volume_is_a_risk_if_the_old_server_saves_to_it() {
+    let unknown_image = COMPOSE.replace("redis:7.2.4", "example.com/valkey:latest");
+    let long_syntax = COMPOSE.replace("old:/data", "{type: volume, source: new, target: /data}");
+    for (old, new, is_risk) in [
+        (COMPOSE, unknown_image.replace("old:", "new:"), true),
+        (&unknown_image, COMPOSE.replace("old:", "new:"), true),
+        (COMPOSE, long_syntax, true),
+        (&unknown_image.replace("--save 30 1", ""), COMPOSE.replace("old:", "new:"), false),
+        (&COMPOSE.replace("30 1", "''"), COMPOSE.replace("30 1", "''").replace("old:", "new:"), false),
+        (COMPOSE, COMPOSE.replace("logs:", "other:"), false),
+    ] {
+        let comment = comment_between("compose.yaml", old, &new);
+        assert!(comment.contains("`volumes`") && !comment.contains("type"), "{comment}");
+        assert_eq!(comment.starts_with("### Risks\n\n- **data-loss**"), is_risk, "{comment}");
+    }
+}
+
+#[test]
+fn a_workload_is_only_replaced_if_it_leaves_its_volumes() {
+    let with_claim = format!("{RELEASE}    master: {{persistence: {{existingClaim: kept}}}}\n");
+    for (old, from, to, loses_data) in [
+        (RELEASE, "name: app-redis", "name: kv-redis", true),
+        (&with_claim, "name: app-redis", "name: kv-redis", false),
+        (RELEASE, "namespace: app", "namespace: default", true),
+        (RELEASE, ", namespace: app", "", false),
+    ] {
+        let comment = comment_between("app.yaml", old, &old.replace(from, to));
+        assert!(!comment.is_empty());
+        assert_eq!(comment.contains("data-loss"), loses_data, "{comment}");
+    }
+}
+
+#[test]
+fn a_restart_only_loses_data_in_a_store_or_a_queue() {
+    let redis = "[redis.kv]\nversion = '8.6'\ntopology = 'standalone'\nconfig = { save = '', databases = 4 }";
+    for (deployment, is_risk) in [
+        ("[memcached.kv]\nversion = '1.6'\nconfig.threads = 4".to_owned(), false),
+        (redis.to_owned(), false),
+        (format!("{redis}\npurpose = 'cache'"), false),
+        (format!("{redis}\npurpose = 'queue'"), true),
+    ] {
+        let old = spec("shop", "10.0.1.11", &deployment);
+        let comment = comment_between("shop.toml", &old, &old.replace("= 4", "= 8"));
+        assert!(comment.contains("restarts empty"), "{comment}");
+        assert_eq!(comment.starts_with("### Risks"), is_risk, "{comment}");
+    }
+}
+
+#[test]
+fn an_edit_of_a_shared_layer_is_shown_once() {
+    let edit = "sed -i 's/^appendonly.*/&\\nhz = 20/' base.toml; cachewright diff --format markdown";
+    assert_snapshot!(Team::new().run(edit, 1), @"
+    ### Cache changes
+
+    <details open><summary><code>dev.toml</code>, <code>prod.toml</code>, <code>staging.toml</code></summary>
+
+    | server | change | cost |
+    |---|---|---|
+    | `sessions` | `hz` `10 → 20` | live |
+
+    </details>
+    ");
+}
+
+/// How many errors and warnings `check .` has of each rule, without those that say what it could not read.
+fn findings_of_check(team: &Team) -> BTreeMap<String, usize> {
+    let report: Value = serde_json::from_str(&team.run("cachewright check . --format json || :", 0)).unwrap();
+    let mut counts = BTreeMap::new();
+    for finding in report["findings"].as_array().unwrap() {
+        let rule = finding["rule"].as_str().unwrap();
+        if (finding["level"] == "error" || finding["level"] == "warning") && rule != "partly-checked" {
+            *counts.entry(rule.to_owned()).or_default() += 1;
+        }
+    }
+    counts
+}
+
+/// The same for the comment, whose lines for findings end with `[RULE]`.
+fn findings_of_comment(comment: &str) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for line in comment.lines() {
+        if let Some((_, rule)) = line.strip_suffix("]`").and_then(|line| line.rsplit_once("`[")) {
+            *counts.entry(rule.to_owned()).or_default() += 1;
+        }
+    }
+    counts
+}
+
+#[test]
+fn the_comment_has_exactly_the_findings_that_a_commit_adds_to_check() {
+    let redis = "[redis.kv]\nversion = '7.2.4'\ntopology = 'standalone'\nconfig = { maxmemory = '1gb', requirepass.env = 'A' }";
+    let team = Team::empty();
+    team.write("prod.toml", &spec("prod", "10.0.1.11", redis));
+    team.write("staging.toml", &spec("staging", "10.0.2.11", redis));
+    team.write("compose.yaml", COMPOSE);
+    team.write("app.yaml", RELEASE);
+    team.write("redis.conf", "port 6379\ntimeout 60\ndatabases 4\nno-such-setting 1\n");
+    team.run("git init -q; git add -A; git commit -qm first", 0);
+
+    // Each edit builds on the ones before it. The number is how many findings it adds.
+    let edits = [
+        ("sed -i s/512m/2g/ compose.yaml", 0),
+        ("sed -i s/7.2.4/7.2.5/ compose.yaml prod.toml", 0),
+        ("sed -i s/cache:/kv:/ compose.yaml", 0),
+        ("echo '    master: {resourcesPreset: small}' >>app.yaml", 0),
+        ("echo '    persistence: {enabled: false}' >>app.yaml", 1),
+        ("echo '    resources: {limits: {memory: 1Gi}}' >>app.yaml", 1),
+        ("echo 'hz 20' >>redis.conf", 0),
+        ("echo 'another-mistake 1' >>redis.conf", 1),
+        ("echo '# cachewright: ignore[no-such-rule]' >>compose.yaml", 1),
+        ("echo '  second: {image: redis:7.2.5, mem_limit: 1g}' >>compose.yaml", 2),
+        // `check` gives no advice for production here.
+        ("mkdir dev; echo 'services: {kv: {image: redis:8.10, mem_limit: 1g}}' >dev/compose.yaml", 0),
+        ("sed -i s/10.0.2.11/10.0.1.11/ staging.toml", 1),
+        ("sed -i s/10.0.1.11/10.0.3.11/ staging.toml prod.toml", 0),
+        ("sed -i s/10.0.3.11/10.0.4.11/ prod.toml", 0),
+        // The finding is in the spec that is not edited.
+        ("sed -i s/10.0.4.11/10.0.3.11/ prod.toml", 1),
+        (
+            "sed -i \"s/standalone/replicated/; s/^hosts = .*/initial-primary = 'a'\\nreplicas = ['a']/\" prod.toml",
+            2,
+        ),
+        ("sed -i s/1gb/2gb/ prod.toml", 0),
+    ];
+    for (edit, count) in edits {
+        let before = findings_of_check(&team);
+        let comment = team.run(&format!("{edit}; cachewright diff --format markdown || :"), 0);
+        let mut added = findings_of_check(&team);
+        for (rule, count) in &mut added {
+            *count = count.saturating_sub(before.get(rule).copied().unwrap_or(0));
+        }
+        added.retain(|_, count| *count > 0);
+        assert_eq!(findings_of_comment(&comment), added, "{edit}\n{comment}");
+        assert_eq!(added.values().sum::<usize>(), count, "{edit}\n{comment}");
+        team.run("git add -A; git commit -qm edit", 0);
+    }
+}
