@@ -93,6 +93,14 @@ fn a_chart_and_its_manifests_are_compared_by_settings_and_version() {
 }
 
 #[test]
+fn a_config_map_alone_is_no_new_server() {
+    let map =
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: redis}\ndata: {redis.conf: 'maxmemory 1gb'}\n";
+    let comment = comment_between("app.yaml", WORKLOAD, &format!("{WORKLOAD}---\n{map}"));
+    assert_eq!(comment, "### Cache changes\n\n**Not compared:** `app.yaml`\n");
+}
+
+#[test]
 fn nothing_that_the_model_of_a_chart_makes_up_is_shown() {
     let values =
         "    tls: {enabled: true}\n    master: {persistence: {existingClaim: kept}, podLabels: {a: b}}\n";

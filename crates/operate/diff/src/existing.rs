@@ -164,8 +164,13 @@ fn take_deployment_changes<'m>(
 
 /// Whether what could not be read of an input may be why the servers at these paths have no counterpart.
 fn may_hide(fleet: &Fleet, paths: &BTreeSet<&Path>) -> bool {
+    // A `ConfigMap` that no pod here mounts does not say whether a server runs with it, or which.
+    let is_only_config = |server: &ExistingServer| {
+        server.runtime.as_ref().is_some_and(|runtime| runtime.is_managed && runtime.values.is_none())
+    };
+    let mut unpaired = fleet.stack.servers.iter().filter(|server| paths.contains(server.path()));
     fleet.stack.diagnostics.iter().any(|gap| gap.rule.has_tag(Tag::Unchecked))
-        || fleet.stack.servers.iter().any(|server| server.hides_settings() && paths.contains(server.path()))
+        || unpaired.any(|server| server.hides_settings() || is_only_config(server))
 }
 
 /// Adapts the risk of each removed node to what is known about its data.
