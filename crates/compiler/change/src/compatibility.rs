@@ -80,7 +80,7 @@ pub struct Compatibility {
 
 impl Compatibility {
     pub fn new(from: &ServerConfig, to: &ServerConfig) -> Self {
-        let differences = cachewright_model::compare(from, to).modules.into_iter();
+        let differences = cachewright_model::compare_modules(from, to).into_iter();
         let lost = differences.filter(|difference| difference.new.is_none());
         let known = |name: &String| module::known(to.target.engine, name);
         Compatibility {

@@ -148,8 +148,8 @@ pub use self::read_config::ReadConfig;
 pub use self::secret::{NoSecrets, Secret, SecretOrigin, SecretSource};
 pub use self::server_config::{
     ConfigEntry, ConfigValue, Differences, Module, ModuleDifference, NOT_REPORTED, PropertyDifference,
-    ServerConfig, SettingDifference, SettingKey, UnknownValue, ValueOrigin, compare, hidden_directives,
-    is_reported,
+    ServerConfig, SettingDifference, SettingKey, UnknownValue, ValueOrigin, compare, compare_modules,
+    hidden_directives, is_reported,
 };
 pub use self::service::Service;
 pub use self::settings::{Setting, SettingValue, Settings};

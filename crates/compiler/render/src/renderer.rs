@@ -56,7 +56,7 @@ pub struct FileLocation<'a> {
 }
 
 impl<'a> Renderer<'a> {
-    /// Compiles all templates. `templates` are the built-in ones of the platforms, for [`Self::render_template`].
+    /// `templates` are the built-in templates of the platforms, for [`Self::render_template`].
     pub fn new(
         model: &'a Checked<Model>,
         options: &RenderOptions<'a>,

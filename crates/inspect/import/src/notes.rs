@@ -360,7 +360,7 @@ impl ServerNotes<'_> {
         else {
             return;
         };
-        let differences = cachewright_model::compare(&instance.config, &node.config).modules;
+        let differences = cachewright_model::compare_modules(&instance.config, &node.config);
         let mut changed = Vec::new();
         for (name, module) in bundled {
             // An empty `line` means that only the module's name is known.

@@ -27,7 +27,7 @@ pub use self::entry::{ConfigEntry, ConfigValue, UnknownValue, ValueOrigin};
 use self::key::Definition;
 pub use self::key::SettingKey;
 pub use self::managed::NOT_REPORTED;
-pub use self::modules::{Module, ModuleDifference};
+pub use self::modules::{Module, ModuleDifference, compare_modules};
 pub use self::reported::{hidden_directives, is_reported};
 use crate::read_config::catalog_value;
 use crate::users::Users;

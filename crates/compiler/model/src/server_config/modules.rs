@@ -156,7 +156,7 @@ impl ServerConfig {
 }
 
 /// The modules that differ between two servers. Empty if the modules of either are unknown.
-pub(super) fn compare_modules(old: &ServerConfig, new: &ServerConfig) -> Vec<ModuleDifference> {
+pub fn compare_modules(old: &ServerConfig, new: &ServerConfig) -> Vec<ModuleDifference> {
     let Some(mut old_modules) = old.modules().or_else(|| old.known_modules()) else { return Vec::new() };
     let Some(mut new_modules) = new.modules().or_else(|| new.known_modules()) else { return Vec::new() };
     let names: BTreeSet<String> = old_modules.keys().chain(new_modules.keys()).cloned().collect();

@@ -1,5 +1,7 @@
 //! Compiles and renders the built-in templates and the custom templates of a spec.
 
+use std::collections::BTreeMap;
+
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::Serde;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
@@ -32,7 +34,7 @@ const BUILT_IN: &[Template] = &[
     ("clients/python/__init__.py.j2", include_str!("../../../../../templates/clients/python/__init__.py.j2")),
 ];
 
-/// The compiled built-in templates.
+/// The built-in templates. Each is compiled when it is first used, because a spec needs few of them.
 #[derive(Debug)]
 pub(super) struct BuiltInTemplates(Environment<'static>);
 
@@ -49,14 +51,11 @@ pub fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
 
 impl BuiltInTemplates {
     pub(super) fn new(platform_templates: &[Template]) -> Result<Self, RenderErrorKind> {
-        let compiled = environment().and_then(|mut environment| {
-            filters::register(&mut environment);
-            for (name, text) in BUILT_IN.iter().chain(platform_templates) {
-                environment.add_template(name, text)?;
-            }
-            Ok(environment)
-        });
-        compiled.map(BuiltInTemplates).map_err(|error| engine_error(&error))
+        let mut environment = environment().map_err(|error| engine_error(&error))?;
+        filters::register(&mut environment);
+        let texts: BTreeMap<&str, &str> = BUILT_IN.iter().chain(platform_templates).copied().collect();
+        environment.set_loader(move |name| Ok(texts.get(name).map(ToString::to_string)));
+        Ok(BuiltInTemplates(environment))
     }
 
     pub(super) fn render(&self, template: &str, data: impl Serialize) -> Result<String, RenderErrorKind> {

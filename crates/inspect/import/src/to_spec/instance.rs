@@ -157,7 +157,7 @@ impl<'s> ImportedInstance<'s> {
         match key {
             // The spec also has lines for the modules that the image loads, and its own order.
             LineKey::Setting(key) if key.name() == LOADMODULE => {
-                let differences = cachewright_model::compare(&self.config, other).modules;
+                let differences = cachewright_model::compare_modules(&self.config, other);
                 differences.iter().all(|module| module.old.as_ref().is_none_or(|old| old.is_bundled))
             }
             LineKey::Setting(key) => other.difference(&self.config, key).is_none(),

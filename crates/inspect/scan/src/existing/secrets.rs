@@ -196,13 +196,14 @@ fn password_variable(user_or_directive: &str) -> String {
 
 /// The variable that a known password was expanded from, or is the default of.
 fn variable_at<'s>(sources: &'s Sources, span: Span, password: &str) -> Option<&'s str> {
-    /// Matches a whole `$NAME`, `$(NAME)` or `${NAME…}`.
+    /// Matches a whole `$NAME`, `$(NAME)` or `${NAME…}`. Names are ASCII, and a Unicode `\w` is slow to compile.
     static EXPANSION: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r#"^["'>]*\$+(?:(\w+)|\((\w+)\)|\{(\w+)[^}]*\})["']*$"#).expect("the pattern is valid")
+        Regex::new(r#"^["'>]*\$+(?:((?-u:\w)+)|\(((?-u:\w)+)\)|\{((?-u:\w)+)[^}]*\})["']*$"#)
+            .expect("the pattern is valid")
     });
     /// Matches the `${NAME:-` before a default.
     static DEFAULT: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r#"\$\{(\w+):?-["']?$"#).expect("the pattern is valid"));
+        LazyLock::new(|| Regex::new(r#"(?-u)\$\{(\w+):?-["']?$"#).expect("the pattern is valid"));
 
     let written = sources.resolve(span);
     let captures = EXPANSION.captures(sources.slice(written)).or_else(|| {
