@@ -122,6 +122,16 @@ impl Spec {
         }
     }
 
+    /// A Sentinel set for a test that waits for a failover. With a shorter `down_after`, a busy machine would cause
+    /// one. After a split vote, the sentinels wait twice their `failover-timeout`, which is six minutes by default.
+    pub(crate) fn with_quick_failover(server: &'static Server) -> Self {
+        Spec {
+            down_after: 5000,
+            sentinel_options: ", failover-timeout = 10000",
+            ..Spec::new(server, Topology::Sentinel)
+        }
+    }
+
     pub(crate) fn set(&mut self, name: &'static str, value: impl std::fmt::Display) {
         self.config.insert(name, value.to_string());
     }

@@ -50,7 +50,7 @@ fn findings(result: &Value) -> impl Iterator<Item = &Value> {
 /// Repeats `analyze` with these arguments until a finding of `rule` has `text` in its JSON. Returns the exit code.
 #[track_caller]
 fn assert_fires_with(args: &[&str], rule: &str, text: &str) -> i32 {
-    let found = wait::try_until(wait::TIMEOUT, || {
+    let found = wait::try_until(wait::HANG_TIMEOUT, || {
         let (code, result) = analyze(args);
         findings(&result)
             .any(|finding| finding["rule"] == rule && finding.to_string().contains(text))
@@ -69,7 +69,7 @@ fn assert_fires(instance: &RunningServer, rule: &str, text: &str) -> i32 {
 #[track_caller]
 fn assert_healthy(instance: &RunningServer) {
     let url = url_arg(instance);
-    let healthy = wait::try_until(wait::TIMEOUT, || {
+    let healthy = wait::try_until(wait::HANG_TIMEOUT, || {
         let (code, result) = analyze(&[&url]);
         let is_healthy = code == 0 && findings(&result).all(|finding| finding["category"] == "configuration");
         is_healthy.then_some(())

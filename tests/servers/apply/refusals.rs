@@ -144,9 +144,7 @@ fn is_primary_with_one_replica(site: &Site, node: &str) -> bool {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_former_primary_with_data_starts_as_a_replica() {
-    let spec =
-        Spec { persists: true, down_after: 1000, ..Spec::new(newest(Engine::Redis), Topology::Sentinel) };
-    let site = Site::local(spec);
+    let site = Site::local(Spec { persists: true, ..Spec::with_quick_failover(newest(Engine::Redis)) });
     site.writer().finish();
     site.signal("h1", "KILL");
     until("Sentinel has failed over", || {

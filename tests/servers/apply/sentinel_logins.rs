@@ -8,20 +8,14 @@ use cachewright_test_servers::tools::{Background, run_successfully};
 use cachewright_test_servers::wait::until;
 
 use super::changes::newest;
-use crate::support::site::{SENTINELS, Site, Spec, Topology};
+use crate::support::site::{SENTINELS, Site, Spec};
 
 /// The sentinels log in to each other with the password of their clients.
 const ONE_LOGIN: &str = "config = { requirepass.env = \"CLIENT\", sentinel-pass.env = \"CLIENT\" }";
 const OWN_LOGIN: &str = "config.requirepass.env = \"CLIENT\"";
 
 fn start(server: &'static Server, sentinel_keys: &'static str) -> Site {
-    Site::local(Spec {
-        sentinel_keys,
-        down_after: 3000,
-        sentinel_options: ", failover-timeout = 5000",
-        persists: true,
-        ..Spec::new(server, Topology::Sentinel)
-    })
+    Site::local(Spec { sentinel_keys, persists: true, ..Spec::with_quick_failover(server) })
 }
 
 /// Takes away the sentinel on h2. With a new login on h1 only, a failover then needs the votes of a new and an old one.

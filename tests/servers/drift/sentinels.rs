@@ -104,7 +104,7 @@ impl Fixture {
     /// Waits until there is one difference for each of `expected`, in that order, and each contains its text.
     #[track_caller]
     fn wait_for_differences(&self, expected: &[&str]) {
-        let settled = wait::try_until(wait::TIMEOUT * 2, || {
+        let settled = wait::try_until(wait::HANG_TIMEOUT, || {
             let reported = self.differences();
             let is_expected = reported.len() == expected.len()
                 && reported.iter().zip(expected).all(|(line, part)| line.contains(part));

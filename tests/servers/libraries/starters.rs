@@ -2,7 +2,7 @@
 
 use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::tools::run_successfully;
-use cachewright_test_servers::wait::{TIMEOUT, try_until};
+use cachewright_test_servers::wait::{HANG_TIMEOUT, try_until};
 
 use crate::support::local_dir::LocalDir;
 use crate::support::site::Topology;
@@ -79,7 +79,7 @@ impl Printed<'_> {
 /// refused command, because that stays in the ACL log.
 fn wait_until_working(client: &mut StockClient) -> Result<(), String> {
     let mut result = Ok(());
-    try_until(TIMEOUT, || {
+    try_until(HANG_TIMEOUT, || {
         result = client.round().and_then(|()| client.round());
         result.is_ok().then_some(())
     });

@@ -58,9 +58,8 @@ impl<'a> Project<'a> {
 
     #[track_caller]
     pub(super) fn wait_for(&self, script: &str) {
-        if wait::try_until(wait::TIMEOUT, || (capture(&mut self.shell(script)).code == Some(0)).then_some(()))
-            .is_none()
-        {
+        let succeeds = || (capture(&mut self.shell(script)).code == Some(0)).then_some(());
+        if wait::try_until(wait::HANG_TIMEOUT, succeeds).is_none() {
             self.run(script, 0);
         }
     }

@@ -4,7 +4,7 @@
 //! leaves nothing behind.
 
 use std::fs::{File, OpenOptions};
-use std::net::TcpListener;
+use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU16, Ordering};
 
@@ -77,9 +77,9 @@ fn try_lock(number: u16) -> Option<File> {
         .open(dir.join(number.to_string()))
         .ok()?;
     lock.try_lock().ok()?;
-    // Programs other than our tests do not take the lock, so check that the port is really free.
-    TcpListener::bind(("127.0.0.1", number)).ok()?;
-    Some(lock)
+    // Programs other than our tests do not take the lock, so check that the port is really free. Not by listening on it: a
+    // process that another thread starts now would inherit that socket, and hold the port until it gets to run.
+    TcpStream::connect(("127.0.0.1", number)).is_err().then_some(lock)
 }
 
 /// A common directory for all test processes of this user. Its name contains the user, because /tmp is shared.

@@ -164,7 +164,7 @@ fn drift_from_a_file_names_the_password_that_a_sentinel_does_not_show() {
     let primary = server.launch().line("requirepass first").start();
     let lines = [
         format!("sentinel monitor shop 127.0.0.1 {} 2", primary.port()),
-        "sentinel down-after-milliseconds shop 1000".to_owned(),
+        "sentinel down-after-milliseconds shop 5000".to_owned(),
         "sentinel auth-pass shop first".to_owned(),
     ];
     let sentinel = server.launch_sentinel().lines(lines).start();
