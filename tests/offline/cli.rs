@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use cachewright_test_servers::files::{repo_path, temp_dir_with, tree};
+use cachewright_test_servers::sampling::is_exhaustive;
 use tempfile::TempDir;
 
 use crate::support::cli::{Run, cachewright, capture, run_in, transcript};
@@ -117,7 +118,7 @@ fn rendering_twice_gives_the_same_bytes() {
         });
         assert!(trees[0].len() > 3 && trees[0] == trees[1]);
         assert!(trees[0].keys().all(|path| path.extension().is_none_or(|extension| extension != "tmp")));
-        for (path, bytes) in &trees[0] {
+        for (path, bytes) in trees[0].iter().step_by(if is_exhaustive() { 1 } else { 5 }) {
             let one = capture(cachewright().arg("render").arg(repo_path(example)).arg(path));
             assert!(one.code == Some(0) && one.out.as_bytes() == bytes, "{}: {}", path.display(), one.err);
         }

@@ -166,7 +166,7 @@ fn besides_failovers(fleet: &LocalFleet) -> Vec<String> {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn moved_slots_are_drift_but_failovers_are_not() {
-    in_parallel(Servers::redis_and_valkey(), |server| {
+    in_parallel(Servers::far_apart(), |server| {
         let ports = Port::reserve_range(2, true);
         let fleet = render(&spec(server, ports[0].number()));
         let deployment = &fleet.model.deployments[0];

@@ -123,7 +123,7 @@ impl Fixture {
 #[ignore = "needs servers: run scripts/test"]
 fn sentinels_are_compared() {
     std::thread::scope(|scope| {
-        for server in Servers::redis_and_valkey() {
+        for server in Servers::far_apart() {
             let ports = [Port::reserve_range(3, false), Port::reserve_range(3, false)].into_iter().flatten();
             let ports: Vec<Port> = ports.collect();
             scope.spawn(move || {

@@ -1,5 +1,6 @@
 //! Stock client libraries connect to each starter with what `up` prints, and work again after a rolling restart.
 
+use cachewright_test_servers::sampling::is_exhaustive;
 use cachewright_test_servers::servers::{Engine, Servers};
 use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::{HANG_TIMEOUT, try_until};
@@ -125,7 +126,9 @@ fn assert_libraries_work((starter, topology, deployment, key_prefix): Starter, s
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn python_libraries_work() {
-    for starter in STARTERS {
+    // In these two, the client has to find the primary by itself.
+    let sample = ["sentinel", "cluster"];
+    for starter in STARTERS.into_iter().filter(|(name, ..)| is_exhaustive() || sample.contains(name)) {
         assert_libraries_work(starter, &["redis_py.py", "glide.py"]);
     }
 }

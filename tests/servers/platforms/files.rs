@@ -187,7 +187,7 @@ fn a_risky_change_gets_its_numbers_and_a_command_that_does_no_harm() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_roll_out_after_a_failover_loses_no_write() {
     let certificates = Certificates::generate().issue(Terms::lasting());
-    in_parallel(Servers::redis_and_valkey(), |server| {
+    in_parallel(Servers::far_apart(), |server| {
         let reserved = Port::reserve_range(6, false);
         let ports: Vec<u16> = reserved.iter().map(Port::number).collect();
         let [cert, key, authority] = [certificates.cert(), certificates.key(), certificates.ca_cert()];

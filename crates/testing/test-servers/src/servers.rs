@@ -202,6 +202,12 @@ impl Servers {
         Self::redis_like().filter(|server| server.engine != Engine::Redict)
     }
 
+    /// The oldest Redis and the newest Valkey, for a test that starts a whole fleet on each. All of both in long runs.
+    pub fn far_apart() -> Vec<&'static Server> {
+        let servers: Vec<_> = Self::redis_and_valkey().collect();
+        if is_exhaustive() { servers } else { vec![servers[0], servers[servers.len() - 1]] }
+    }
+
     /// One server for each of these minor versions that is available. At least one must be guaranteed, which means that
     /// every machine can install it, so that a loop over them cannot be empty.
     pub fn get_each(minors: &[(Engine, &str)]) -> Vec<&'static Server> {

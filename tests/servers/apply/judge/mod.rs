@@ -43,6 +43,7 @@ mod walk;
 use std::process::Command;
 use std::sync::Mutex;
 
+use cachewright_test_servers::sampling::is_exhaustive;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
 use cachewright_test_servers::{is_root, random};
 
@@ -137,7 +138,12 @@ fn judge_from_another_address_if_root(walks: &[Walk]) {
 #[ignore = "needs servers: run scripts/test"]
 fn a_few_random_edits() {
     // A cluster with replicas takes too long here.
-    judge(&walks(5, 2, Finale::Nothing)[1..]);
+    let mut all = walks(5, 2, Finale::Nothing).split_off(1);
+    if !is_exhaustive() {
+        // One Sentinel set, and one replicated set.
+        all = all.into_iter().step_by(2).collect();
+    }
+    judge(&all);
 }
 
 #[test]
