@@ -35,8 +35,8 @@ fn one_line(run: &Run) -> String {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_cluster_is_used_and_shrunk_by_name() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_cluster_is_used_and_shrunk_by_name() {
     let server = Servers::with_tls().filter(|server| server.engine == Engine::Redis).last().unwrap();
     let files = Certificates::generate();
     let ports = Port::reserve_range(4, true);

@@ -189,8 +189,8 @@ fn each_login_of_a_sentinel_starter_can_do_only_its_job() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn each_login_of_the_other_starters_can_do_only_its_job() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_each_login_of_the_other_starters_can_do_only_its_job() {
     let starters =
         ["templates/init/standalone.toml", "templates/init/replicated.toml", "templates/init/cluster.toml"];
     assert_safe_on_oldest_and_newest(&starters.map(|spec| (spec, "shop")), "6.0");

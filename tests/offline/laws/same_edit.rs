@@ -141,8 +141,8 @@ fn diffs(edit: Edit, fleet: &Fleet) -> Vec<(String, Diff)> {
 }
 
 #[test]
-#[ignore = "is slow: run scripts/test"]
-fn an_edit_has_the_same_changes_and_risks_everywhere() {
+#[ignore = "is slow: run scripts/test --gate"]
+fn gate_an_edit_has_the_same_changes_and_risks_everywhere() {
     let fleets = generated::sample();
     let mut violations = Vec::new();
     let mut forms = BTreeSet::new();
@@ -277,8 +277,8 @@ fn rules(input: &Input) -> BTreeSet<String> {
 
 /// A case and its corrected copy in `fixed/` make a realistic edit. If `check` sees a difference, so must `diff`.
 #[test]
-#[ignore = "is slow: run scripts/test"]
-fn a_fix_is_a_change() {
+#[ignore = "is slow: run scripts/test --gate"]
+fn gate_a_fix_is_a_change() {
     let exceptions = [
         Exception {
             input: "cases/misspelled-ignore-comment/fixed/compose.yaml",

@@ -112,8 +112,8 @@ fn disagreements(diff: &Diff, on_hosts: bool) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "is slow: run scripts/test"]
-fn a_summary_agrees_with_its_steps() {
+#[ignore = "is slow: run scripts/test --gate"]
+fn gate_a_summary_agrees_with_its_steps() {
     // Only hosts have steps, so the other platforms are sampled.
     let (mut inputs, others): (Vec<Input>, Vec<Input>) =
         specs().into_iter().partition(|input| input.name.ends_with("-hosts"));

@@ -89,8 +89,8 @@ fn the_shop_example_runs_without_drift() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_spec_for_a_managed_service_runs_without_drift() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_spec_for_a_managed_service_runs_without_drift() {
     let dir = tempfile::tempdir().unwrap();
     let spec = repo_path("examples/platforms/redis-cloud.toml");
     let up = run_locally(dir.path(), &spec, &["up"]);
@@ -162,8 +162,8 @@ fn heavy_the_primary_and_a_sentinel_are_replaced() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn sentinels_follow_the_real_primary_under_a_new_name() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_sentinels_follow_the_real_primary_under_a_new_name() {
     let mut site = Site::local(Spec::new(newest(Engine::Valkey), Topology::Sentinel));
     let writer = site.writer();
     site.succeed(&["failover", "cache", "--to=h3", "--yes"]);
@@ -175,8 +175,8 @@ fn sentinels_follow_the_real_primary_under_a_new_name() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_replicated_set_keeps_its_primary_through_a_restart() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_replicated_set_keeps_its_primary_through_a_restart() {
     in_parallel([Servers::get(Engine::Redis, "7.0"), newest(Engine::Valkey)], |server| {
         let mut site = Site::local(Spec::new(server, Topology::Replicated));
         let writer = site.writer();
@@ -191,8 +191,8 @@ fn a_replicated_set_keeps_its_primary_through_a_restart() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_switchover_on_redis_6_0_is_a_named_risk() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_switchover_on_redis_6_0_is_a_named_risk() {
     let site = Site::local(Spec::new(Servers::get(Engine::Redis, "6.0"), Topology::Sentinel));
     site.writer().finish();
     site.wait_for_replicas();

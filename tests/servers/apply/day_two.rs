@@ -90,8 +90,8 @@ fn upgrade_and_roll_back(site: &mut Site, selectors: &[&str]) -> KeyCounts {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn an_updated_program_and_an_interrupted_restart_each_restart_every_server_once() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_an_updated_program_and_an_interrupted_restart_each_restart_every_server_once() {
     let dir = tempfile::tempdir().unwrap();
     let (copy, server) = copy_of(Servers::get(Engine::Redis, "7.2"), dir.path().to_str().unwrap());
     shell(&copy);
@@ -115,8 +115,8 @@ fn an_updated_program_and_an_interrupted_restart_each_restart_every_server_once(
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn the_primaries_of_all_deployments_leave_a_host() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_the_primaries_of_all_deployments_leave_a_host() {
     let mut spec = Spec::new(newest(Engine::Valkey), Topology::Cluster);
     spec.extra = format!(
         r#"[valkey.queue]
@@ -192,8 +192,8 @@ fn a_plan_shows_the_nodes_and_only_the_warnings_that_an_edit_adds() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_failed_start_restores_the_files_that_interrupted_runs_have_replaced() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_failed_start_restores_the_files_that_interrupted_runs_have_replaced() {
     let mut site = Site::local(Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Replicated));
     let good = site.spec.clone();
     let apply = ["apply", "--yes", "--accept=downtime"];
@@ -224,8 +224,8 @@ fn assert_done_without_a_host(run: &Run) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_set_restarts_without_a_host_that_is_down() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_set_restarts_without_a_host_that_is_down() {
     let site = Site::local(Spec::new(newest(Engine::Valkey), Topology::Replicated));
     site.writer().finish();
     site.wait_for_replicas();

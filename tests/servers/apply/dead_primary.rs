@@ -74,8 +74,8 @@ pub(crate) fn replica_of(site: &Site, primary: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_replica_replaces_a_crashed_primary_without_sentinel() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_replica_replaces_a_crashed_primary_without_sentinel() {
     let snapshots =
         with_snapshots(Spec::new(Servers::get_or_newer(Engine::Redis, "6.0"), Topology::Replicated));
     let aof = Spec { persists: true, ..Spec::new(newest(Engine::Valkey), Topology::Replicated) };
@@ -93,8 +93,8 @@ fn a_replica_replaces_a_crashed_primary_without_sentinel() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_crashed_primary_is_refused_with_every_awk_and_with_broken_tools() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_crashed_primary_is_refused_with_every_awk_and_with_broken_tools() {
     let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
     let (site, _) = site_with_unsaved_keys(with_snapshots(spec));
     let (_, data_dir): (String, String) = site.query("h1", "CONFIG GET dir");
@@ -141,8 +141,8 @@ fn a_replication_user_that_cannot_ask_the_replicas_gets_a_warning() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_loss_is_accepted_for_one_start() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_loss_is_accepted_for_one_start() {
     let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
     let (mut site, _) = site_with_unsaved_keys(with_snapshots(spec));
 
@@ -171,8 +171,8 @@ fn a_loss_is_accepted_for_one_start() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_primary_that_has_saved_everything_just_starts() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_primary_that_has_saved_everything_just_starts() {
     let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
     let mut aof_always = Spec { persists: true, ..spec.clone() };
     aof_always.set("appendfsync", "\"always\"");
@@ -213,8 +213,8 @@ fn heavy_a_whole_set_comes_back_after_a_power_failure() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn failover_does_what_sentinel_does_not() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_failover_does_what_sentinel_does_not() {
     // Sentinel would only react after ten minutes.
     let spec = Spec { down_after: 600_000, ..Spec::new(newest(Engine::Redis), Topology::Sentinel) };
     let (site, keys) = site_with_unsaved_keys(with_snapshots(spec));
@@ -290,8 +290,8 @@ fn heavy_a_primary_that_crashes_after_it_got_its_role_back_does_not_take_it_agai
 
 /// The primary's old snapshot would overwrite the replica's data, which is the only copy of the newer keys.
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_primary_that_crashes_while_its_only_replica_restarts_stays_down() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_primary_that_crashes_while_its_only_replica_restarts_stays_down() {
     let spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Valkey), Topology::Replicated) };
     let (site, keys) = site_with_unsaved_keys(with_snapshots(spec));
     site.stop_with("h2", "TERM");

@@ -43,8 +43,8 @@ fn a_primary_hands_over_behind_sentinel() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_primary_hands_over_in_a_cluster() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_primary_hands_over_in_a_cluster() {
     let mut spec = Spec::new(Servers::get(Engine::Redis, "6.2"), Topology::Cluster);
     spec.set("cluster-node-timeout", 5000);
     stop_a_primary(spec);

@@ -194,8 +194,8 @@ fn what_valkey_cannot_take_stops_the_plan() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_cluster_of_redis_8_is_never_mixed_with_valkey() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_cluster_of_redis_8_is_never_mixed_with_valkey() {
     let mut site = Site::local(Spec { replicas: 0, ..Spec::new(redis("8.8"), Topology::Cluster) });
     site.spec.server = valkey();
     let run = site.run(&["apply", "--yes", &format!("--accept={RISKS},data-loss")]);

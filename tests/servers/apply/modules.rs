@@ -155,8 +155,8 @@ fn only_real_changes_of_module_settings_are_drift() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn moving_the_slots_of_time_series_needs_an_accept() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_moving_the_slots_of_time_series_needs_an_accept() {
     let dir = temp_dir_with(&[]);
     let modules = vec![modules::with_settings(dir.path(), "timeseries", &TIME_SERIES_SETTINGS)];
     let spec = Spec { modules, ..Spec::new(Servers::get(Engine::Redis, "8.8"), Topology::Cluster) };

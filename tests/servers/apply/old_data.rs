@@ -29,8 +29,8 @@ fn paste(command: &str) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn data_without_a_role_can_become_the_primary() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_data_without_a_role_can_become_the_primary() {
     let spec = Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Replicated);
     let mut site = Site::local(Spec { persists: true, hosts: vec![1, 2], ..spec });
     let () = site.query("h1", "SET key value");

@@ -23,8 +23,8 @@ fn give_to_prod(site: &Site, part: &str) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn no_command_changes_the_servers_of_another_spec_without_a_takeover() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_no_command_changes_the_servers_of_another_spec_without_a_takeover() {
     let site =
         Site::local(Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Sentinel) });
     let () = site.query("h1", "SET key value");

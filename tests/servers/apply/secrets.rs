@@ -26,8 +26,8 @@ fn files_with(site: &Site, password: &str) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn going_back_to_a_retired_password_is_a_risk_even_on_other_hosts() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_going_back_to_a_retired_password_is_a_risk_even_on_other_hosts() {
     let mut site =
         Site::local(Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) });
     let file = site.path("site/secrets/REPLICA_1");
@@ -76,8 +76,8 @@ fn assert_no_stray_passwords(site: &Site) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_removed_server_and_sentinel_keep_no_password() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_removed_server_and_sentinel_keep_no_password() {
     let spec = Spec::new(newest(Engine::Redis), Topology::Sentinel);
     let mut site = Site::local(Spec { sentinels: vec![1, 2, 3, 4], ..spec });
     site.spec.hosts.pop();

@@ -39,8 +39,8 @@ fn publish_as_client(site: &Site, node: &str) -> redis::RedisResult<()> {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn sentinels_get_their_own_login_and_keep_their_quorum() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_sentinels_get_their_own_login_and_keep_their_quorum() {
     for server in [Servers::get(Engine::Redis, "6.2"), newest(Engine::Valkey)] {
         let mut site = start(server, ONE_LOGIN);
         assert_eq!(publish_as_client(&site, "h3"), Ok(()));
@@ -55,8 +55,8 @@ fn sentinels_get_their_own_login_and_keep_their_quorum() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn sentinels_get_a_new_password_and_keep_their_quorum() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_sentinels_get_a_new_password_and_keep_their_quorum() {
     let mut site = start(newest(Engine::Redis), OWN_LOGIN);
     site.spec.secrets += 1;
     site.apply("lockout");
@@ -73,8 +73,8 @@ fn sentinels_get_a_new_password_and_keep_their_quorum() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn the_documented_commands_give_running_sentinels_their_own_login() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_the_documented_commands_give_running_sentinels_their_own_login() {
     let page = std::fs::read_to_string(repo_path("docs/secrets.md")).unwrap();
     let script = page.split("```").find_map(|block| block.strip_prefix("sh\n(")).unwrap();
     for server in [Servers::get(Engine::Redis, "6.2"), newest(Engine::Redis)] {

@@ -69,8 +69,8 @@ fn set_shards(site: &mut Site, shards: usize) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_shard_only_leaves_if_its_keys_fit_and_can_come_back_at_once() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_shard_only_leaves_if_its_keys_fit_and_can_come_back_at_once() {
     in_parallel(one_server_per_method(), |server| {
         let mut site = Site::local(four_shards(server));
         site.pin();

@@ -146,8 +146,8 @@ fn count_listeners(site: &Site, node: &str) -> usize {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn no_subscriber_or_blocked_reader_stays_on_the_old_primary() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_no_subscriber_or_blocked_reader_stays_on_the_old_primary() {
     for topology in [Topology::Sentinel, Topology::Replicated, Topology::Cluster] {
         let mut spec = Spec::new(newest(Engine::Valkey), topology);
         spec.set("notify-keyspace-events", "\"Ex\"");

@@ -307,8 +307,8 @@ fn heavy_long_run_of_moves_between_all_ports() {
 
 /// A replica that gets `REPLICAOF` right after a pause may never apply a write again, although its link is up.
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn replicas_apply_writes_after_a_move_to_tls() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_replicas_apply_writes_after_a_move_to_tls() {
     let mut site = Site::local(Spec::new(newest(Engine::Redis), Topology::Replicated));
     let writer = site.writer();
     move_to(&mut site, Some(TlsPorts::Same), Kills::None);

@@ -93,8 +93,8 @@ impl Recorder {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_server_that_joins_a_cluster_is_named_but_gets_no_password() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_server_that_joins_a_cluster_is_named_but_gets_no_password() {
     let server = newest(Engine::Redis);
     let mut site = Site::local(Spec::new(server, Topology::Cluster));
 

@@ -239,8 +239,8 @@ fn expect_equal(source: &RunningServer, from: &str, target: &RunningServer, word
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn every_type_arrives_equal_or_is_refused_before_any_change() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_every_type_arrives_equal_or_is_refused_before_any_change() {
     let rng = &mut Rng::with_seed(seed());
     // With this limit, values above 256 KB are sent in pieces.
     let targets: Vec<RunningServer> =

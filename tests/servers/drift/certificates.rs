@@ -124,8 +124,8 @@ impl Lab<'_> {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn we_accept_the_certificates_that_redis_cli_accepts() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_we_accept_the_certificates_that_redis_cli_accepts() {
     let dir = TempDir::new().unwrap();
     let mut script = Command::new("bash");
     script.args(["-c", include_str!("certificates.sh"), "bash"]).arg(tool("openssl"));

@@ -129,8 +129,8 @@ fn an_open_server_stays_open_with_an_observer() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn the_observer_can_compare_a_cluster() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_the_observer_can_compare_a_cluster() {
     for server in Servers::redis_and_valkey() {
         let ports = Port::reserve_range(3, true);
         let engine = server.engine.name();

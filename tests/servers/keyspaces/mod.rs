@@ -145,8 +145,8 @@ const WITH_SERVER: &str = "not test_values and not test_functions";
 const CONNECTIONS: &str = "test_outages or test_permissions or test_write_behind";
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn redis_standalone() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_redis_standalone() {
     run_pytest(Engine::Redis, "6.0", "standalone", Transport::Plain, "");
 }
 

@@ -92,8 +92,8 @@ impl<'a> Move<'a> {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_cut_over_with_the_old_login_loses_no_write() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_cut_over_with_the_old_login_loses_no_write() {
     let oldest = Servers::get(Engine::Redis, "6.2");
     in_parallel(Servers::redis_and_valkey().filter(|server| server.minor() != "6.0"), |server| {
         for (from, count) in [(server, 1), (oldest, 3)] {

@@ -252,8 +252,8 @@ fn check_all<'f>(server: &Server, faults: impl Iterator<Item = &'f Fault> + Send
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_sample_of_the_faults_is_named() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_sample_of_the_faults_is_named() {
     // Three faults. The long runs below check all of them.
     check_all(Servers::get(Engine::Redis, "7.4"), FAULTS.iter().take(15).step_by(7));
 }

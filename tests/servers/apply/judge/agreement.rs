@@ -147,8 +147,8 @@ fn assert_agreement(drafts: &[Draft], one_in: usize) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn diff_and_plan_agree_on_some_edits() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_diff_and_plan_agree_on_some_edits() {
     assert_agreement(&[Draft::new(Servers::get(Engine::Redis, "7.4"), Shape::Sentinel, Login::Users)], 16);
 }
 
@@ -189,8 +189,8 @@ fn with_layer(draft: &Draft, layer: &Value) -> Draft {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn no_edit_moves_a_server_out_of_its_data_directory() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_no_edit_moves_a_server_out_of_its_data_directory() {
     let plain = Draft::new(Servers::get(Engine::Redis, "7.4"), Shape::Replicated, Login::Users);
 
     // With a TLS port, they stay the same servers under a new `port`.

@@ -188,8 +188,8 @@ fn judge_with_scripts(states: &[State]) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs tools: run scripts/test"]
-fn the_planner_and_the_scripts_allow_the_same_starts() {
+#[ignore = "needs tools: run scripts/test --gate"]
+fn gate_the_planner_and_the_scripts_allow_the_same_starts() {
     let states = states();
     let verdicts = judge_with_scripts(&states);
     assert_eq!(verdicts.len(), states.len());
