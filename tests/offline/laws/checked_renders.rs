@@ -108,8 +108,8 @@ fn file_violations(input: &Input) -> Option<Vec<String>> {
 }
 
 #[test]
-#[ignore = "is slow: run scripts/test"]
-fn files_without_errors_and_their_import_equal_themselves() {
+#[ignore = "is slow: run scripts/test --gate"]
+fn gate_files_without_errors_and_their_import_equal_themselves() {
     let mut inputs = sample(existing_files(), 12);
     inputs.extend(generated_files(6));
     assert_partial_law(50, &inputs, &[], file_violations);

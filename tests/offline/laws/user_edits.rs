@@ -110,8 +110,8 @@ fn changes_of_specs(specs: [&str; 2]) -> BTreeSet<String> {
 }
 
 #[test]
-#[ignore = "is slow: run scripts/test"]
-fn an_edit_of_a_user_is_the_same_on_every_platform() {
+#[ignore = "is slow: run scripts/test --gate"]
+fn gate_an_edit_of_a_user_is_the_same_on_every_platform() {
     let fleets = generated::sample();
     let mut violations = Vec::new();
     let mut judged = 0;

@@ -94,8 +94,8 @@ fn an_unhealthy_set_is_left_alone_and_a_second_run_is_refused() {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn a_node_that_does_not_start_gets_its_previous_files_back() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_a_node_that_does_not_start_gets_its_previous_files_back() {
     let mut site = Site::local(Spec::new(Servers::get(Engine::Redis, "7.2"), Topology::Replicated));
     let writer = site.writer();
     let process = site.info("h3", "run_id");

@@ -333,7 +333,8 @@ fn replicated_sets() {
 }
 
 #[test]
-fn clusters() {
+#[ignore = "is slow: run scripts/test --gate"]
+fn gate_clusters() {
     run_all_pairs(CLUSTER);
 }
 

@@ -93,8 +93,8 @@ fn assert_keys(instance: &RunningServer, count: i64) {
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn keys_survive_changes_of_data_files() {
+#[ignore = "needs servers: run scripts/test --gate"]
+fn gate_keys_survive_changes_of_data_files() {
     let versions =
         [(Engine::Redis, "6.0"), (Engine::Redis, "7.0"), (Engine::Redis, "8.0"), (Engine::Valkey, "9.1")];
     for server in Servers::get_each(&versions) {

@@ -89,8 +89,8 @@ fn a_foreign_acl_file_is_backed_up() {
 }
 
 #[test]
-#[ignore = "needs tools: run scripts/test"]
-fn blocked_paths_are_detected_before_any_file_changes() {
+#[ignore = "needs tools: run scripts/test --gate"]
+fn gate_blocked_paths_are_detected_before_any_file_changes() {
     for shell in shells() {
         for blocked in ["redis.conf", "users.acl", "users.acl.stamp", "redis.conf.before", "users.acl.before"]
         {
