@@ -1,6 +1,6 @@
 //! The list of servers that `check` ends with.
 //!
-//! Servers are declared in specs, or in *stacks*: groups of other files that are read together, such as a Compose
+//! Servers are declared in specs, or in *stacks*: sets of other files that are read together, such as a Compose
 //! project.
 
 use std::collections::BTreeSet;

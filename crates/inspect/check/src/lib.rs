@@ -3,7 +3,7 @@
 //! `cachewright-compile` checks a spec, and `cachewright-scan` other people's files. The rules are in `cachewright-lint`.
 //! The table and the summary that `check` ends with are in `inventory.rs` and [`report`].
 //!
-//! An input is a spec or a *stack*: a group of other files that are read together, such as a Compose project. A
+//! An input is a spec or a *stack*: a set of other files that are read together, such as a Compose project. A
 //! *named* input is on the command line; the others were found by searching a directory.
 
 mod environments;
@@ -47,7 +47,7 @@ pub struct CheckOptions<'a> {
 /// The results for all inputs.
 pub struct CheckRun {
     pub specs: SplitInputs,
-    /// The result for each stack, with the path of its first file. A stack is a group of files that are read together and
+    /// The result for each stack, with the path of its first file. A stack is a set of files that are read together and
     /// are not a spec, such as a Compose project.
     pub stacks: Vec<(PathBuf, Compiled)>,
     /// The indexes of the stacks that are on the command line.

@@ -10,7 +10,7 @@ use cachewright_render::MANIFEST;
 use cachewright_servers::catalog::Release;
 use cachewright_servers::text::shell;
 
-use super::discover::{Discovery, Group, discover, remove_alternatives};
+use super::discover::{Discovery, FileSet, discover, remove_alternatives};
 use super::existing::check_stack;
 use crate::confined::ServerConfigReader;
 use crate::{ExistingServer, Loader, Stack, UnsupportedFormat, normalize};
@@ -117,20 +117,20 @@ fn is_one_namespace(dir: &Path, reader: &ConfinedReader) -> bool {
 }
 
 /// A line for each directory at or below `top` that declares servers, with the arguments that select it.
-fn applications_below(top: &Path, stacks: &[(Group, Stack)]) -> Vec<String> {
-    let mut by_dir: BTreeMap<&Path, Vec<&(Group, Stack)>> = BTreeMap::new();
-    for entry @ (group, stack) in stacks {
+fn applications_below(top: &Path, stacks: &[(FileSet, Stack)]) -> Vec<String> {
+    let mut by_dir: BTreeMap<&Path, Vec<&(FileSet, Stack)>> = BTreeMap::new();
+    for entry @ (file_set, stack) in stacks {
         let has_servers = !stack.servers.is_empty() || stack.caches.iter().any(|cache| cache.is_server);
-        if has_servers && !group.is_named() && group.name().starts_with(top) {
-            by_dir.entry(group.dir()).or_default().push(entry);
+        if has_servers && !file_set.is_named() && file_set.name().starts_with(top) {
+            by_dir.entry(file_set.dir()).or_default().push(entry);
         }
     }
     let mut lines = Vec::new();
-    for (dir, groups) in &by_dir {
+    for (dir, file_sets) in &by_dir {
         // A directory with other applications below it can only be selected by its files.
         let has_others = by_dir.keys().any(|other| other != dir && other.starts_with(dir));
         let paths = if has_others {
-            groups.iter().flat_map(|(group, _)| group.paths()).collect()
+            file_sets.iter().flat_map(|(file_set, _)| file_set.paths()).collect()
         } else {
             vec![*dir]
         };
@@ -146,7 +146,7 @@ fn as_argument(path: &Path) -> String {
     shell::quote(&text).map_or("PATH".to_owned(), Into::into)
 }
 
-/// Merges the groups of files that `discover` found into one stack. Each group, such as a Compose project, was read as
+/// Merges the sets of files that `discover` found into one stack. Each file set, such as a Compose project, was read as
 /// a stack of its own. Its index becomes the `project` of its servers. Fails if a path is unreadable or a spec, or if
 /// the paths have no server.
 fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) -> Result<Stack, InputError> {
@@ -156,20 +156,20 @@ fn merge_stacks(found: Discovery, reader: &ConfinedReader, paths: &[PathBuf]) ->
     if let Some(spec) = found.named_specs.first() {
         return Err(InputError::NotServerConfig(spec.clone()));
     }
-    // Spans must refer to one set of sources, so the groups are read again.
+    // Spans must refer to one set of sources, so the file sets are read again.
     let files = ServerConfigReader::new(reader);
     let mut loader = Loader::new(&files);
     let mut servers = Vec::new();
     let mut seen_declarations = BTreeSet::new();
-    for (project, (group, _)) in found.stacks.into_iter().enumerate() {
-        let mut group_servers = group.read_into(&mut loader);
-        for server in &mut group_servers {
+    for (project, (file_set, _)) in found.stacks.into_iter().enumerate() {
+        let mut found_servers = file_set.read_into(&mut loader);
+        for server in &mut found_servers {
             server.project = project;
         }
         // Compose projects can share a base file, and with it a server.
-        group_servers.retain(|server| !seen_declarations.contains(&server.declaration));
-        seen_declarations.extend(group_servers.iter().map(|server| server.declaration.clone()));
-        servers.extend(group_servers);
+        found_servers.retain(|server| !seen_declarations.contains(&server.declaration));
+        seen_declarations.extend(found_servers.iter().map(|server| server.declaration.clone()));
+        servers.extend(found_servers);
     }
     for file in &found.unread {
         loader.diagnostics.push(file.diagnose(reader, &mut loader.sources));

@@ -40,7 +40,7 @@
 //!
 //! 1. `discover` lists the files, and groups those that belong together. `format` and `config_kind` recognize a file, and
 //!    `unsupported` recognizes those that define a server but that we cannot read.
-//! 2. `readers` turns each group into containers or commands. `process` follows those through the image's entrypoint
+//! 2. `readers` turns each file set into containers or commands. `process` follows those through the image's entrypoint
 //!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` hands
 //!    Terraform and API responses to the readers of `cachewright_platforms`, which return caches. [`running`] adds
 //!    running servers.

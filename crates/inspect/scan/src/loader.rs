@@ -93,7 +93,7 @@ pub struct Loader<'a> {
     pub(super) caches: Vec<ExistingCache>,
     /// The work spent on following scripts, which is limited for the whole stack.
     pub(super) script_work: usize,
-    /// The changes that clients make to servers at run time, collected until all servers of a group are read.
+    /// The changes that clients make to servers at run time, collected until all servers of a file set are read.
     pub(super) client_changes: ClientChanges,
     /// Whether an env file, a password file or a Secret was read.
     pub(super) has_confidential_input: bool,
@@ -118,11 +118,11 @@ impl<'a> Loader<'a> {
     pub fn read_input(&mut self, path: &Path, text: &str) -> Vec<ExistingServer> {
         let Some(format) = InputFormat::detect(path, text) else { return Vec::new() };
         let input = self.add(path, text);
-        self.read_group(format, &[input])
+        self.read_file_set(format, &[input])
     }
 
     /// The servers in files that belong together.
-    pub(crate) fn read_group(&mut self, format: InputFormat, inputs: &[InputFile]) -> Vec<ExistingServer> {
+    pub(crate) fn read_file_set(&mut self, format: InputFormat, inputs: &[InputFile]) -> Vec<ExistingServer> {
         let mut servers = readers::read(format, inputs, self);
         std::mem::take(&mut self.client_changes).apply_to(&mut servers);
         servers

@@ -1,6 +1,4 @@
 //! Matches the nodes of two specs, and describes added, removed and renamed nodes.
-//!
-//! A *group* is a deployment or a set of sentinels, and `group_dir()` is its name.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! The changes of a spec that depend on its platform. Containers are replaced instead of reconfigured, managed services
 //! have no nodes to compare, and a move to another platform replaces the whole deployment.
 //!
-//! A *group* is a deployment or a set of sentinels. A platform *has hosts* if its servers run directly on machines.
+//! A platform *has hosts* if its servers run directly on machines.
 
 use cachewright_change::managed::{self, Cache, OldSide, replacement};
 use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};

@@ -1,7 +1,7 @@
 //! Counts what a diff changes, for the last line of a report. If `apply` has steps for a node, the node is counted by
 //! those steps, so that the summary and the plan cannot disagree.
 //!
-//! A *group* is a deployment or a set of sentinels. Each group has its own plan.
+//! Each group has its own plan.
 
 use std::collections::BTreeMap;
 

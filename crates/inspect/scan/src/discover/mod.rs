@@ -1,11 +1,11 @@
-//! Turns the paths on the command line into specs, and into groups of files that configure servers. Nothing is checked
+//! Turns the paths on the command line into specs, and into sets of files that configure servers. Nothing is checked
 //! here.
 //!
-//! A `Group` is the files that are read together, such as those of one Compose project. Reading it gives a
+//! A `FileSet` is the files that are read together, such as those of one Compose project. Reading it gives a
 //! [`Stack`]: its servers, with their sources.
 
 mod classify;
-mod group;
+mod file_set;
 pub mod layers;
 mod unread;
 
@@ -19,7 +19,7 @@ use cachewright_servers::text::code_lines;
 use strum::VariantArray;
 
 use self::classify::{FileClass, classify, is_candidate};
-pub(crate) use self::group::{Group, remove_alternatives};
+pub(crate) use self::file_set::{FileSet, remove_alternatives};
 pub use self::unread::UnreadFile;
 use self::unread::UnreadReason;
 use crate::config_kind::has_server_name;
@@ -38,8 +38,8 @@ pub struct Discovery {
     pub named_specs: Vec<PathBuf>,
     /// Files in a directory that look like a spec or a layer.
     pub found_specs: Vec<PathBuf>,
-    /// Each group of files, with the servers that were read from it.
-    pub stacks: Vec<(Group, Stack)>,
+    /// Each set of files, with the servers that were read from it.
+    pub stacks: Vec<(FileSet, Stack)>,
     /// Files in a directory that probably define a server, but could not be read.
     pub unread: Vec<UnreadFile>,
     /// Templates that are only named after a server.
@@ -193,9 +193,9 @@ impl Discovery {
     fn read_stacks(&mut self, reader: &ConfinedReader, mut inputs: Vec<InputText>) {
         let mut used = BTreeSet::new();
         for format in InputFormat::VARIANTS {
-            let stacks = group::read_groups(*format, &inputs, reader);
-            for (group, stack) in &stacks {
-                used.extend(group.real_paths().chain(group.referenced_files(stack, reader)));
+            let stacks = file_set::read_file_sets(*format, &inputs, reader);
+            for (file_set, stack) in &stacks {
+                used.extend(file_set.real_paths().chain(file_set.referenced_files(stack, reader)));
             }
             inputs.retain(|input| !used.contains(&input.real_path));
             self.stacks.extend(stacks);
@@ -206,7 +206,7 @@ impl Discovery {
 
         // The finding for a partly checked server already covers the template that is mounted into it.
         self.unread
-            .retain(|file| !self.stacks.iter().any(|(group, stack)| file.is_template_of(group, stack)));
+            .retain(|file| !self.stacks.iter().any(|(file_set, stack)| file.is_template_of(file_set, stack)));
         // One finding for each chart or module, and none for a file that a stack has already read: `insert` is false
         // for both.
         self.unread.retain(|file| used.insert(reader.canonical_path(file.unit())));

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{Diagnostic, Sources, Syntax, builtin};
 use cachewright_files::{ConfinedReader, FileError};
 
-use super::{Group, parent};
+use super::{FileSet, parent};
 use crate::{Stack, UnsupportedFormat, normalize};
 
 /// How many further servers of one file its finding points to.
@@ -42,10 +42,10 @@ impl UnreadFile {
             && values_file.starts_with(normalize(self.unit()))
     }
 
-    /// Whether this file is mounted into a server of `stack` that is already reported as partly checked. `group` has
+    /// Whether this file is mounted into a server of `stack` that is already reported as partly checked. `file_set` has
     /// the files that `stack` was read from.
-    pub(super) fn is_template_of(&self, group: &Group, stack: &Stack) -> bool {
-        let Ok(relative) = self.path.strip_prefix(parent(group.name())) else { return false };
+    pub(super) fn is_template_of(&self, file_set: &FileSet, stack: &Stack) -> bool {
+        let Ok(relative) = self.path.strip_prefix(parent(file_set.name())) else { return false };
         // How a Compose volume starts, as in `./redis.conf.j2:/etc/redis.conf`.
         let source = format!("./{}:", relative.display());
         let servers = stack.servers.iter().filter(|server| !server.unknowns.is_empty());

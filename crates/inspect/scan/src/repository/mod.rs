@@ -1,6 +1,6 @@
 //! A whole repository, for the commands besides `check`: its specs, their output directories, and its history.
 //!
-//! An *environment* is a spec that is not only a layer, or a group of other files such as a Compose project.
+//! An *environment* is a spec that is not only a layer, or a set of other files such as a Compose project.
 
 mod not_compared;
 mod outputs;

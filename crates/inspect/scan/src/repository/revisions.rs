@@ -1,6 +1,6 @@
 //! Pairs the environments of a git revision with those of the working tree.
 //!
-//! An *environment* is what `diff` compares as a unit: a spec, or a group of other files such as a Compose project or a
+//! An *environment* is what `diff` compares as a unit: a spec, or a set of other files such as a Compose project or a
 //! directory of manifests. Pairing finds out which old environment became which new one, even if its files have moved.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use cachewright_model::spec::{Date, FileReader};
 use super::not_compared::{Revision, has_uncompared_edit};
 use super::outputs::{EditedOutput, edited_outputs};
 use super::{compile_specs, reads};
-use crate::discover::{Discovery, Group, UnreadFile, discover};
+use crate::discover::{Discovery, FileSet, UnreadFile, discover};
 use crate::format::file_name;
 use crate::input::InputError;
 use crate::{InputFormat, Stack, normalize};
@@ -266,22 +266,22 @@ fn environments(
             variable_files: Vec::new(),
         });
     }
-    for (group, stack) in found.stacks {
+    for (file_set, stack) in found.stacks {
         all.push(Environment {
-            path: group.main_file(&stack).to_owned(),
+            path: file_set.main_file(&stack).to_owned(),
             content: Content::Files(Box::new(stack)),
-            format: Some(group.format()),
-            variable_files: variable_files(&group, reader),
+            format: Some(file_set.format()),
+            variable_files: variable_files(&file_set, reader),
         });
     }
     all
 }
 
 /// The `.env` file of a Compose project, or the `.tfvars` files of a Terraform module, with their contents.
-fn variable_files(group: &Group, reader: &ConfinedReader) -> Vec<(PathBuf, Option<Vec<u8>>)> {
-    let Some(dir) = group.name().parent() else { return Vec::new() };
+fn variable_files(file_set: &FileSet, reader: &ConfinedReader) -> Vec<(PathBuf, Option<Vec<u8>>)> {
+    let Some(dir) = file_set.name().parent() else { return Vec::new() };
     let Some(listing) = &reader.listing else { return Vec::new() };
-    let files = listing.iter().filter(|path| match group.format() {
+    let files = listing.iter().filter(|path| match file_set.format() {
         InputFormat::Compose => path.ends_with(".env") && path.parent() == Some(dir),
         InputFormat::Managed => path.starts_with(dir) && file_name(path).contains(".tfvars"),
         _ => false,

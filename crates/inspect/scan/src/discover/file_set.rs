@@ -1,11 +1,11 @@
 //! Decides which files belong together, and which are only a part of another input.
 //!
-//! - A [`Group`] is the files that are read together. For Compose, that is a *project*: a base file and its
+//! - A [`FileSet`] is the files that are read together. For Compose, that is a *project*: a base file and its
 //!   overrides.
-//! - A [`Stack`] is the result of reading one group: its servers and findings. The two travel as a pair.
+//! - A [`Stack`] is the result of reading one file set: its servers and findings. The two travel as a pair.
 //! - A *named* file was given on the command line, rather than found in a directory.
 //!
-//! [`read_groups`] is the entry point.
+//! [`read_file_sets`] is the entry point.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,15 +28,15 @@ use crate::{
 const NODE_WORDS: [&str; 6] = ["node", "master", "primary", "slave", "replica", "sentinel"];
 
 /// Files of one format that are read together. Never empty.
-pub struct Group {
+pub struct FileSet {
     inputs: Vec<InputText>,
     /// For systemd units: configuration files that may be the ones that a unit names by a path on its host.
     nearby_configs: Vec<InputText>,
 }
 
-impl Group {
+impl FileSet {
     fn new<'a>(inputs: impl IntoIterator<Item = &'a InputText>) -> Self {
-        Group { inputs: inputs.into_iter().cloned().collect(), nearby_configs: Vec::new() }
+        FileSet { inputs: inputs.into_iter().cloned().collect(), nearby_configs: Vec::new() }
     }
 
     /// The path of the first file.
@@ -57,7 +57,7 @@ impl Group {
         }
     }
 
-    /// The file that identifies the group: the one that declares its first server. Several Compose projects can share
+    /// The file that identifies the file set: the one that declares its first server. Several Compose projects can share
     /// that file, so a Compose project is identified by its last override instead.
     pub(crate) fn main_file(&self, stack: &Stack) -> &Path {
         if self.format() == InputFormat::Compose {
@@ -84,11 +84,11 @@ impl Group {
         for config in &self.nearby_configs {
             loader.add(&config.path, &config.text);
         }
-        loader.read_group(self.format(), &files)
+        loader.read_file_set(self.format(), &files)
     }
 
     /// `None` if there is nothing to report. Mistakes in files that have nothing to do with caches are not reported.
-    fn read(self, reader: &ConfinedReader) -> Option<(Group, Stack)> {
+    fn read(self, reader: &ConfinedReader) -> Option<(FileSet, Stack)> {
         let files = ServerConfigReader::new(reader);
         let mut loader = Loader::new(&files);
         let servers = self.read_into(&mut loader);
@@ -123,7 +123,7 @@ impl Group {
         self.inputs.iter().map(|input| input.real_path.clone())
     }
 
-    /// The canonical paths of the files that `stack` was read from, apart from the group's own inputs.
+    /// The canonical paths of the files that `stack` was read from, apart from the file set's own inputs.
     pub(super) fn referenced_files(&self, stack: &Stack, reader: &ConfinedReader) -> BTreeSet<PathBuf> {
         let is_in = |files: &[InputText], name: &str| files.iter().any(|file| file.path.as_os_str() == name);
         // All `nearby_configs` are loaded, used or not. One counts only if a server's text was assembled from it.
@@ -141,36 +141,38 @@ fn has_server_image(text: &str) -> bool {
     text.lines().any(|line| (line.contains("image") || line.starts_with("FROM ")) && mentions_server(line))
 }
 
-fn read_all(groups: Vec<Group>, reader: &ConfinedReader) -> Vec<(Group, Stack)> {
-    groups.into_iter().filter_map(|group| group.read(reader)).collect()
+fn read_all(file_sets: Vec<FileSet>, reader: &ConfinedReader) -> Vec<(FileSet, Stack)> {
+    file_sets.into_iter().filter_map(|file_set| file_set.read(reader)).collect()
 }
 
-/// Groups the inputs that have this format, reads each group, and drops the groups that are only a part of another.
-pub(super) fn read_groups(
+/// Groups the inputs that have this format, reads each file set, and drops the file sets that are only a part of another.
+pub(super) fn read_file_sets(
     format: InputFormat,
     all: &[InputText],
     reader: &ConfinedReader,
-) -> Vec<(Group, Stack)> {
+) -> Vec<(FileSet, Stack)> {
     let inputs = all.iter().filter(|input| input.format == format);
-    let groups = match format {
-        InputFormat::Compose => compose_groups(inputs),
+    let file_sets = match format {
+        InputFormat::Compose => compose_file_sets(inputs),
         InputFormat::Kubernetes | InputFormat::Managed => group_by(inputs, |input| parent(&input.path)),
-        InputFormat::Systemd => units(inputs).into_iter().map(|group| with_configs(group, all)).collect(),
-        _ => inputs.map(|input| Group::new([input])).collect(),
+        InputFormat::Systemd => {
+            units(inputs).into_iter().map(|file_set| with_configs(file_set, all)).collect()
+        }
+        _ => inputs.map(|input| FileSet::new([input])).collect(),
     };
-    let stacks = without_included(read_all(groups, reader), reader);
+    let stacks = without_included(read_all(file_sets, reader), reader);
     if format != InputFormat::Conf || stacks.len() == 1 {
         return stacks;
     }
     // Each configuration file was read alone, to learn which are servers and which are only included. Now read the
     // servers again in sets, such as a primary with its replicas.
-    read_all(group_by(stacks.iter().flat_map(|(group, _)| &group.inputs), set_dir), reader)
+    read_all(group_by(stacks.iter().flat_map(|(file_set, _)| &file_set.inputs), set_dir), reader)
 }
 
 /// Keeps one of the Compose projects of each directory, and returns the files that only the others have.
 ///
 /// Compose runs one project at a time. Projects on the command line run together unless they declare the same service.
-pub(crate) fn remove_alternatives(stacks: &mut Vec<(Group, Stack)>) -> Vec<PathBuf> {
+pub(crate) fn remove_alternatives(stacks: &mut Vec<(FileSet, Stack)>) -> Vec<PathBuf> {
     let mut kept: Vec<usize> = Vec::new();
     let mut removed = BTreeSet::new();
     for index in projects_by_priority(stacks) {
@@ -201,10 +203,10 @@ pub(crate) fn remove_alternatives(stacks: &mut Vec<(Group, Stack)>) -> Vec<PathB
 
 /// The indexes of the Compose projects that have servers. The project with the most files on the command line comes
 /// first, and then the one that Compose runs by default.
-fn projects_by_priority(stacks: &[(Group, Stack)]) -> Vec<usize> {
+fn projects_by_priority(stacks: &[(FileSet, Stack)]) -> Vec<usize> {
     let mut projects = Vec::new();
-    for (index, (group, stack)) in stacks.iter().enumerate() {
-        if group.format() == InputFormat::Compose && !stack.servers.is_empty() {
+    for (index, (file_set, stack)) in stacks.iter().enumerate() {
+        if file_set.format() == InputFormat::Compose && !stack.servers.is_empty() {
             projects.push(index);
         }
     }
@@ -219,22 +221,25 @@ fn projects_by_priority(stacks: &[(Group, Stack)]) -> Vec<usize> {
 }
 
 /// Whether the first Compose project would run instead of the second one, rather than together with it.
-fn is_alternative_to((group, stack): &(Group, Stack), (other_group, other_stack): &(Group, Stack)) -> bool {
-    if parent(other_group.name()) != parent(group.name()) {
+fn is_alternative_to(
+    (file_set, stack): &(FileSet, Stack),
+    (other_file_set, other_stack): &(FileSet, Stack),
+) -> bool {
+    if parent(other_file_set.name()) != parent(file_set.name()) {
         return false;
     }
-    !group.is_named()
+    !file_set.is_named()
         || stack
             .servers
             .iter()
             .any(|server| other_stack.servers.iter().any(|other| other.path() == server.path()))
 }
 
-/// Whether the first group is a configuration file beside a Compose project that runs the same kind of server. No service
+/// Whether the first file set is a configuration file beside a Compose project that runs the same kind of server. No service
 /// mounts the file, so it is a leftover, or is for another setup.
 fn is_unused_config(
-    (config, config_stack): &(Group, Stack),
-    (project, project_stack): &(Group, Stack),
+    (config, config_stack): &(FileSet, Stack),
+    (project, project_stack): &(FileSet, Stack),
 ) -> bool {
     config.format() == InputFormat::Conf
         && !config.is_named()
@@ -252,16 +257,16 @@ fn is_override_file(path: &Path) -> bool {
 fn group_by<'a, K: Ord>(
     inputs: impl Iterator<Item = &'a InputText>,
     key: impl Fn(&'a InputText) -> K,
-) -> Vec<Group> {
-    let mut groups: BTreeMap<K, Vec<&InputText>> = BTreeMap::new();
+) -> Vec<FileSet> {
+    let mut file_sets: BTreeMap<K, Vec<&InputText>> = BTreeMap::new();
     for input in inputs {
-        groups.entry(key(input)).or_default().push(input);
+        file_sets.entry(key(input)).or_default().push(input);
     }
-    groups.into_values().map(Group::new).collect()
+    file_sets.into_values().map(FileSet::new).collect()
 }
 
-/// Makes a group of each Compose project.
-fn compose_groups<'a>(inputs: impl Iterator<Item = &'a InputText> + Clone) -> Vec<Group> {
+/// Makes a file set of each Compose project.
+fn compose_file_sets<'a>(inputs: impl Iterator<Item = &'a InputText> + Clone) -> Vec<FileSet> {
     let default_files = inputs.clone().filter(|input| is_default_compose_file(&input.path));
     let default_by_dir: BTreeMap<&Path, &InputText> =
         default_files.map(|input| (parent(&input.path), input)).collect();
@@ -270,14 +275,14 @@ fn compose_groups<'a>(inputs: impl Iterator<Item = &'a InputText> + Clone) -> Ve
 }
 
 /// Splits the Compose files of one directory into projects.
-fn projects(dir: &Group) -> Vec<Group> {
+fn projects(dir: &FileSet) -> Vec<FileSet> {
     let files: Vec<(&Path, &str)> = dir.inputs.iter().map(|input| (&*input.path, &*input.text)).collect();
     let projects = compose_projects(&files);
-    projects.iter().map(|indexes| Group::new(indexes.iter().map(|index| &dir.inputs[*index]))).collect()
+    projects.iter().map(|indexes| FileSet::new(indexes.iter().map(|index| &dir.inputs[*index]))).collect()
 }
 
 /// Puts an override such as `ci/compose.yaml` on top of the nearest default file in a directory above it.
-fn with_base_above(mut project: Group, defaults: &BTreeMap<&Path, &InputText>) -> Group {
+fn with_base_above(mut project: FileSet, defaults: &BTreeMap<&Path, &InputText>) -> FileSet {
     // The first two ancestors are the file itself and its own directory.
     let base = project.name().ancestors().skip(2).find_map(|dir| defaults.get(dir).copied());
     // Only if that file completes the last one, and no file of the project already does.
@@ -291,27 +296,27 @@ fn with_base_above(mut project: Group, defaults: &BTreeMap<&Path, &InputText>) -
     project
 }
 
-/// Makes a group of each systemd unit. The units that `render` wrote for one spec run together, so they share a group.
-fn units<'a>(inputs: impl Iterator<Item = &'a InputText>) -> Vec<Group> {
+/// Makes a file set of each systemd unit. The units that `render` wrote for one spec run together, so they share a file set.
+fn units<'a>(inputs: impl Iterator<Item = &'a InputText>) -> Vec<FileSet> {
     let (rendered, others): (Vec<_>, Vec<_>) = inputs.partition(|unit| unit_label(&unit.text).is_some());
-    let mut groups: Vec<Group> = others.into_iter().map(|unit| Group::new([unit])).collect();
+    let mut file_sets: Vec<FileSet> = others.into_iter().map(|unit| FileSet::new([unit])).collect();
     // A label begins with the name of the spec.
-    for group in group_by(rendered.into_iter(), |unit| unit_label(&unit.text)?.split(' ').next()) {
-        let labels: BTreeSet<_> = group.inputs.iter().map(|unit| unit_label(&unit.text)).collect();
-        if labels.len() == group.inputs.len() {
-            groups.push(group);
+    for file_set in group_by(rendered.into_iter(), |unit| unit_label(&unit.text)?.split(' ').next()) {
+        let labels: BTreeSet<_> = file_set.inputs.iter().map(|unit| unit_label(&unit.text)).collect();
+        if labels.len() == file_set.inputs.len() {
+            file_sets.push(file_set);
         } else {
             // A node is there twice, so these are from several runs of `render`.
-            groups.extend(group.inputs.iter().map(|unit| Group::new([unit])));
+            file_sets.extend(file_set.inputs.iter().map(|unit| FileSet::new([unit])));
         }
     }
-    groups
+    file_sets
 }
 
 /// Gives units the configuration files from the command line. In a directory tree, the reader finds nearby ones itself.
-fn with_configs(units: Group, all: &[InputText]) -> Group {
+fn with_configs(units: FileSet, all: &[InputText]) -> FileSet {
     let configs = all.iter().filter(|input| input.format == InputFormat::Conf && input.is_named);
-    Group { nearby_configs: configs.cloned().collect(), ..units }
+    FileSet { nearby_configs: configs.cloned().collect(), ..units }
 }
 
 /// The directory of the set of servers that a configuration file may belong to. `None` for the files on the command line,
@@ -338,18 +343,18 @@ fn is_node_dir(dir: &Path) -> bool {
     NODE_WORDS.contains(&first_word) && role.len() <= first_word.len() + 2
 }
 
-/// Drops each group whose files another one has used. Of groups that include each other, the first is kept.
-fn without_included(mut stacks: Vec<(Group, Stack)>, reader: &ConfinedReader) -> Vec<(Group, Stack)> {
+/// Drops each file set whose files another one has used. Of file sets that include each other, the first is kept.
+fn without_included(mut stacks: Vec<(FileSet, Stack)>, reader: &ConfinedReader) -> Vec<(FileSet, Stack)> {
     let mut referenced: Vec<_> =
-        stacks.iter().map(|(group, stack)| group.referenced_files(stack, reader)).collect();
-    // Backwards, so that a dropped group no longer counts as a user of the groups before it.
+        stacks.iter().map(|(file_set, stack)| file_set.referenced_files(stack, reader)).collect();
+    // Backwards, so that a dropped file set no longer counts as a user of the file sets before it.
     for index in (0..stacks.len()).rev() {
-        let (group, _) = &stacks[index];
-        let is_included = group.real_paths().all(|path| {
+        let (file_set, _) = &stacks[index];
+        let is_included = file_set.real_paths().all(|path| {
             let mut users = stacks.iter().zip(&referenced).filter(|(_, files)| files.contains(&path));
             users.any(|((user, _), _)| !also_runs_alone(&path, user))
         });
-        if is_included && !is_installed_unchanged(group, &stacks, reader) {
+        if is_included && !is_installed_unchanged(file_set, &stacks, reader) {
             stacks.remove(index);
             referenced.remove(index);
         }
@@ -358,7 +363,7 @@ fn without_included(mut stacks: Vec<(Group, Stack)>, reader: &ConfinedReader) ->
 }
 
 /// Whether the file at `path` is deployed by itself, although `user` builds on it.
-fn also_runs_alone(path: &Path, user: &Group) -> bool {
+fn also_runs_alone(path: &Path, user: &FileSet) -> bool {
     // Compose runs its default file by itself, even if the files beside it build on it.
     let is_default_project =
         is_default_compose_file(path) && user.real_paths().any(|other| other.parent() == path.parent());
@@ -379,13 +384,13 @@ fn is_development_variant(top: &Path, base: &Path) -> bool {
     is_development(top) && !is_development(base)
 }
 
-/// Whether `group` is a chart's `values.yaml`, and a file beside it, such as `values-staging.yaml`, installs the chart without
+/// Whether `file_set` is a chart's `values.yaml`, and a file beside it, such as `values-staging.yaml`, installs the chart without
 /// changing its servers.
-fn is_installed_unchanged(group: &Group, all: &[(Group, Stack)], reader: &ConfinedReader) -> bool {
-    if group.format() != InputFormat::HelmValues || !group.name().ends_with("values.yaml") {
+fn is_installed_unchanged(file_set: &FileSet, all: &[(FileSet, Stack)], reader: &ConfinedReader) -> bool {
+    if file_set.format() != InputFormat::HelmValues || !file_set.name().ends_with("values.yaml") {
         return false;
     }
-    let dir = parent(group.name());
+    let dir = parent(file_set.name());
     let names = ServerConfigReader::new(reader).list_dir(dir).unwrap_or_default();
     names.iter().map(|name| dir.join(name)).any(|path| {
         let name = file_name(&path);
