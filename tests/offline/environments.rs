@@ -103,6 +103,9 @@ fn the_suggested_fetch_helps_a_shallow_clone() {
 fn render_checks_every_output_also_if_the_names_are_equal() {
     let team = Team::new();
     team.run("cachewright render --check", 2);
+    // With a keyspace, `web` gets a Python package, which must be the same in all environments.
+    team.run(r#"sed -i 's/^web = {/& keyspaces = ["cart"],/' base.toml"#, 0);
+    team.run("echo '[keyspaces]\ncart = { deployment = \"sessions\", key = \"cart:{id}\", ttl = \"1h\" }' >>base.toml", 0);
     // Staging gets the same `name` as prod.
     team.run("sed -i s/shop-staging/shop/ staging.toml; cachewright render dev.toml -o files", 0);
     team.run("cachewright render prod.toml -o out/prod; cachewright render staging.toml -o out/staging --layout host", 0);
@@ -170,7 +173,8 @@ fn the_starter_for_a_team_is_clean_and_overwrites_nothing() {
 #[test]
 fn a_finding_appears_once_with_its_environments() {
     let team = Team::new();
-    team.write("eu.toml", "extends = ['prod.toml']\nname = 'eu'\n");
+    // One finding in the shared layer, and one that two specs have in their own files.
+    team.run("sed -i '/^appendonly/a rdbchecksum = false' base.toml", 0);
     team.run("echo 'config.hz = 400' | tee -a prod.toml staging.toml", 0);
     assert_snapshot!(team.run("cachewright check", 0));
 }

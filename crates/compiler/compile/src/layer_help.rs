@@ -38,8 +38,9 @@ fn advise(diagnostic: &mut Diagnostic, path: &[&str], main: SourceId, sources: &
         // A deployment or a set of sentinels, which other environments complete.
         diagnostic.notes.push(format!("if {file} does not need it, add `unset = [\"{dotted}\"]` at its top"));
     } else if is_conflict || (diagnostic.rule.is_lint() && path.contains(&"config")) {
+        // This does not name the spec, so that `check` can show the finding once for all specs that extend the layer.
         diagnostic.notes.push(format!(
-            "other specs may need this line. To change only {file}, set `{dotted}` there, or list it in `unset`"
+            "other specs may need this line. To change only one of them, set `{dotted}` there, or list it in `unset`"
         ));
     }
 }
