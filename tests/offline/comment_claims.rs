@@ -93,6 +93,36 @@ fn a_chart_and_its_manifests_are_compared_by_settings_and_version() {
 }
 
 #[test]
+fn only_a_service_that_leaves_a_network_loses_its_clients() {
+    let on = |networks: &str| format!("{COMPOSE}    {networks}\nnetworks: {{a: {{}}, b: {{}}}}\n");
+    for (old, new, leaves) in [
+        ("networks: [a]", "networks: {a: {ipv4_address: 172.18.0.51}}", false),
+        ("networks: {a: {priority: 1}}", "networks: [a, b]", false),
+        ("", "networks: [default, a]", false),
+        ("", "networks: [a]", true),
+        ("networks: [a, b]", "networks: [b]", true),
+        ("networks: [a]", "", true),
+    ] {
+        let comment = comment_between("compose.yaml", &on(old), &on(new));
+        assert_eq!(comment.contains("a network that the server leaves"), leaves, "{old} → {new}\n{comment}");
+    }
+}
+
+#[test]
+fn a_new_replica_is_not_called_by_the_name_of_its_primary() {
+    let replica = "  copy: {image: redis:7.2.4, command: --replicaof cache 6379}\n";
+    let comment = comment_between("compose.yaml", COMPOSE, &format!("{COMPOSE}{replica}"));
+    assert!(comment.contains("**New servers**\n\n- `compose.yaml`: `copy` on"), "{comment}");
+}
+
+#[test]
+fn the_only_server_of_a_chart_has_no_primary_that_could_refuse_it() {
+    let with_password = RELEASE.replace("enabled: false", "password: example-only");
+    let comment = comment_between("app.yaml", &with_password, RELEASE);
+    assert!(comment.contains("**exposure**") && !comment.contains("masterauth"), "{comment}");
+}
+
+#[test]
 fn a_config_map_alone_is_no_new_server() {
     let map =
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: redis}\ndata: {redis.conf: 'maxmemory 1gb'}\n";

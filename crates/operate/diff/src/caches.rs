@@ -46,6 +46,7 @@ pub(super) fn changes(old: &Stack, new: &Stack, new_servers: &mut Vec<NewServers
             None if cache.is_server => {
                 new_servers.push(NewServers {
                     deployment: cache.name.value.clone(),
+                    name: cache.name.value.clone(),
                     addresses: Vec::new(),
                     login: required_login(cache, &deployment),
                 });

@@ -18,7 +18,9 @@ use cachewright_change::managed::replacement;
 use cachewright_change::order::restarts_empty;
 use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};
 use cachewright_change::wording::HIDDEN_NAME;
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Risk, Subject, enabling_setting};
+use cachewright_change::{
+    Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, Subject, enabling_setting,
+};
 use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Syntax, Tag};
 use cachewright_model::runtime::{
     DEFAULT_PORTS, Mount, NetworkMode, PublishedPort, Runtime, Storage, Values, Workload,
@@ -33,7 +35,7 @@ use cachewright_servers::names::{
     UNIX_SOCKET, USER,
 };
 
-use super::new_servers::{self, RequiredLogin};
+use super::new_servers::{self, NewServers, RequiredLogin};
 use super::nodes::{MatchKey, NodePairs};
 use super::runtime::{
     RuntimePart, has_same_digest, image_change, names_change, port_text, project_change, repository_and_tag,
@@ -82,7 +84,14 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
         let overlaps = workload.is_some_and(|workload| workload.value == Workload::Deployment);
         NodeDiff { node: *node, changes, is_alone: after.is_alone() && !overlaps }
     });
-    diff.new_servers = new_servers::collect(&diff.nodes, |node| Side::new(new, node).addresses_and_login());
+    diff.new_servers = new_servers::collect(&diff.nodes, |node| {
+        let side = Side::new(new, node);
+        let (addresses, login) = side.addresses_and_login();
+        // A deployment is named after its primary, which is not new if only a replica is added.
+        let is_kept = matched.iter().any(|(_, kept)| kept.group_dir() == node.group_dir());
+        let name = if is_kept { node.id().to_string() } else { node.group_dir() };
+        NewServers { deployment: node.group_dir(), name, addresses, login }
+    });
     diff.deployments.extend(value_changes([old, new], &matched, &diff.nodes));
 
     adapt_removals(old, &mut diff.nodes, &kept_deployments);
@@ -288,7 +297,7 @@ fn replacement_reason(old: &Side<'_>, new: &Side<'_>) -> Option<String> {
     let has_existing_claim =
         new.data_mount().is_some_and(|mount| mount.storage == Storage::Persistent && mount.claim.is_none());
     (is_stateful && is_renamed && !after.is_managed && !has_existing_claim)
-        .then(|| "its nodes are renamed, and so get new, empty volumes".to_owned())
+        .then(|| "its nodes are renamed, and so start without their old volumes".to_owned())
 }
 
 /// All changes of one server: first those of its configuration, corrected for what is only assumed, then those of its
@@ -314,6 +323,10 @@ fn server_changes([old, new]: [&Side<'_>; 2], keeps_primary: bool, release: Opti
         subject if old.assumes_default(subject) && new.is_from_image(subject) => false,
         subject if new.assumes_default(subject) && old.is_from_image(subject) => false,
         Subject::Setting(name) if name == REPLICAOF => old.is_like(new),
+        // Charts set the login for a primary even if there is none.
+        Subject::Setting(name) if REPLICATION_LOGIN.contains(&name.as_str()) => {
+            !(new.is_modeled() && new.is_alone())
+        }
         Subject::Setting(name) if MADE_UP_SETTINGS.contains(&name.as_str()) => {
             !old.is_modeled() && !new.is_modeled()
         }
@@ -1091,7 +1104,7 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
         name: cache => name: store
           store: replacement
         name: front => name: back
-          cache/cache: host name, lockout
+          cache/cache: host name or address, lockout
         replicas: 1 => replicas: 2
           cache/cache-1: server
         ");

@@ -1,7 +1,7 @@
 //! Reports edits of keys whose meaning cachewright does not know, such as `user` of a container or a value of a chart.
 //! They are compared by fingerprint, because their values may be secret. A report only names them: git shows the rest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
@@ -47,12 +47,7 @@ pub(super) fn runtime_changes(
     is_same_workload: bool,
     is_explained: bool,
 ) -> Vec<Change> {
-    // A service without `networks` is on the default network. With the key, it is only on those that it lists.
-    let leaves_default =
-        old.other_keys.find("networks").is_none() && !new.other_keys.contains("networks.default");
-    let mut edits = old.other_keys.edits(&new.other_keys);
-    // Of the edits of one key, the first is kept. That must be one that removes something.
-    edits.sort_by_key(|edit| edit.new.is_some());
+    let edits = old.other_keys.edits(&new.other_keys);
     let mut changes = Vec::new();
     for edit in &edits {
         let key = if edit.top_key() == Runtime::PROGRAM { Runtime::COMMAND } else { edit.top_key() };
@@ -70,11 +65,21 @@ pub(super) fn runtime_changes(
             "depends_on" | "profiles" | "pull_policy" => {
                 change.action(Action::ByService("no restart".to_owned()))
             }
-            "networks" if edit.new.is_none() || leaves_default => change.risky(Harm::LeftNetwork.hazard()),
+            "networks" if leaves_network(old, new) => change.risky(Harm::LeftNetwork.hazard()),
             _ => change,
         });
     }
     merged(changes)
+}
+
+/// Whether a Compose service is no longer on one of its networks. A service without `networks` is on the default one.
+fn leaves_network(old: &Runtime, new: &Runtime) -> bool {
+    let [before, after] = [old, new].map(|runtime| {
+        let paths = runtime.other_keys.paths().filter_map(|(path, _)| path.strip_prefix("networks."));
+        let names: BTreeSet<&str> = paths.filter_map(|path| path.split('.').next()).collect();
+        if names.is_empty() { BTreeSet::from(["default"]) } else { names }
+    });
+    !before.is_subset(&after)
 }
 
 /// The edits of how the server is started. They need a new container or process even if all settings stay the same.

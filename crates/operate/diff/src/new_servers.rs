@@ -11,6 +11,8 @@ use crate::NodeDiff;
 #[derive(Debug)]
 pub struct NewServers {
     pub deployment: String,
+    /// What a comment calls them: the deployment, or without a spec the server that joins an existing one.
+    pub name: String,
     pub addresses: Vec<String>,
     pub login: RequiredLogin,
 }
@@ -48,25 +50,24 @@ pub(super) fn from_spec(model: &Model, nodes: &[NodeDiff<'_>]) -> Vec<NewServers
             vec![format!("{} port {}", model.host(node.host()).address.value, node.first_port())];
         addresses
             .extend(node.deployment.published_port().map(|port| format!("port {} of its host", port.value)));
-        (addresses, RequiredLogin::for_node(node))
+        let deployment = node.group_dir();
+        NewServers { name: deployment.clone(), deployment, addresses, login: RequiredLogin::for_node(node) }
     })
 }
 
-/// Groups the new servers among `nodes` by deployment and login. `describe` gives the addresses and the login of
-/// one node.
+/// Groups the new servers among `nodes` by name and login. `describe` describes one node.
 pub(super) fn collect<'m>(
     nodes: &[NodeDiff<'m>],
-    describe: impl Fn(&AnyNode<'m>) -> (Vec<String>, RequiredLogin),
+    describe: impl Fn(&AnyNode<'m>) -> NewServers,
 ) -> Vec<NewServers> {
     let mut all: Vec<NewServers> = Vec::new();
     for NodeDiff { node, .. } in nodes.iter().filter(|entry| is_new(entry)) {
-        let deployment = node.group_dir();
-        let (addresses, login) = describe(node);
+        let new = describe(node);
         match all.last_mut() {
-            Some(last) if last.deployment == deployment && last.login == login => {
-                last.addresses.extend(addresses);
+            Some(last) if last.name == new.name && last.login == new.login => {
+                last.addresses.extend(new.addresses);
             }
-            _ => all.push(NewServers { deployment, addresses, login }),
+            _ => all.push(new),
         }
     }
     for servers in &mut all {

@@ -331,7 +331,7 @@ pub(super) fn names_change(old: &ExistingServer, new: &ExistingServer) -> Option
         _ => Some(Harm::LostName.hazard()),
     };
     let action = if is_pod { Action::Manual("apply the Service".to_owned()) } else { Action::Restart };
-    let change = Change::new(Subject::Runtime("host name"), ChangeClass::Changed, gained, lost);
+    let change = Change::new(Subject::Runtime("host name or address"), ChangeClass::Changed, gained, lost);
     Some(Change { hazard, ..change.action(action) })
 }
 

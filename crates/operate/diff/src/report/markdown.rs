@@ -202,7 +202,7 @@ fn not_compared_line(environments: &[EnvironmentReport<'_>]) -> String {
 }
 
 fn new_servers_line(servers: &NewServers) -> String {
-    format!("{} {}", code(&servers.deployment), text(&describe_access(servers)))
+    format!("{} {}", code(&servers.name), text(&describe_access(servers)))
 }
 
 /// One line with all new secrets, or no line if there are none.
