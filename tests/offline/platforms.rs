@@ -32,6 +32,18 @@ fn add_layer(dir: &Path, base: &str, text: &str) {
 }
 
 #[test]
+fn a_managed_service_keeps_a_replication_password_that_clients_use_too() {
+    let team = crate::support::team::Team::empty();
+    let spec = "name = 'shop'\nplatform = 'elasticache'\n[valkey.carts]\nversion = '8.2'\ntopology = 'replicated'\nreplicas = 2\n\
+                managed.node-type = 'cache.m7g.large'\nreplication.password.env = 'CARTS_PASSWORD'\n";
+    team.write("cachewright.toml", spec);
+    let module = team.run("cachewright render -o out; cat out/elasticache.tf", 0);
+    let has_token =
+        module.lines().any(|line| line.contains("auth_token") && line.contains("var.CARTS_PASSWORD"));
+    assert!(has_token, "{module}");
+}
+
+#[test]
 fn the_rendered_files_have_no_finding() {
     let dir = examples();
     for (platform, file) in [

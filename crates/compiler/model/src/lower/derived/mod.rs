@@ -120,7 +120,7 @@ pub(super) fn deployment_settings(
 
 /// Whether a derived setting also applies on a managed service, which chooses all others itself.
 pub(super) fn is_managed_setting(setting: &DerivedSetting) -> bool {
-    setting.derivation == Derivation::Topology
+    setting.derivation == Derivation::Topology || setting.name == REQUIREPASS
 }
 
 /// Settings for containers and for backups, unless the spec has its own value.
