@@ -54,7 +54,8 @@ impl Backend for Compose {
         names.splice(..0, proxies);
         let up = format!("docker compose -f out/{FILE} up --wait");
         vec![
-            "# This starts what is missing.".to_owned(),
+            "# This starts what is missing. Passwords come from the environment, or from `--env-file`."
+                .to_owned(),
             format!("{up} --no-recreate"),
             "# This replaces changed containers one at a time, so that their replicas keep the data."
                 .to_owned(),

@@ -30,7 +30,7 @@ pub fn pending_changes(
         let Some((first, others)) = paths.split_first() else { continue };
         out += &describe(&dir.join(first), change, color);
         for path in others.iter().take(MAX_PATHS_PER_CHANGE) {
-            let _ = writeln!(out, "  the same: {}", dir.join(path).display());
+            let _ = writeln!(out, "  also in {}", dir.join(path).display());
         }
         if others.len() > MAX_PATHS_PER_CHANGE {
             let _ = writeln!(out, "  and {}", pluralize(others.len() - MAX_PATHS_PER_CHANGE, "more file"));
