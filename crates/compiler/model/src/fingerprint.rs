@@ -52,13 +52,6 @@ impl Fingerprints {
         below.map(|(_, fingerprint)| fingerprint).min_by_key(|fingerprint| fingerprint.span.start)
     }
 
-    /// Whether it has this path, or one below it.
-    pub fn contains(&self, path: &str) -> bool {
-        self.0.keys().any(|key| {
-            key.strip_prefix(path).is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('.'))
-        })
-    }
-
     /// The dotted paths, with where each is written.
     pub fn paths(&self) -> impl Iterator<Item = (&str, Span)> {
         self.0.iter().map(|(path, fingerprint)| (path.as_str(), fingerprint.span))
