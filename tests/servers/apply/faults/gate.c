@@ -118,6 +118,8 @@ static void on_system_call(int number, siginfo_t *call, void *context) {
 // the program's own code. That leaves out the handler, and child processes, which inherit the filter but use the C library.
 static void trap_system_calls(void) {
     unsigned program = getauxval(AT_ENTRY) >> 32;
+    // A debug build is linked at a fixed address, in the first 4 GB.
+    unsigned lowest = program == 0 ? 0 : program - 1;
     struct sock_filter rules[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_kill, 3, 0),
@@ -126,7 +128,7 @@ static void trap_system_calls(void) {
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_renameat2, 0, 4),
         // The upper half of the caller's address. The program may cross a boundary of 4 GB.
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, instruction_pointer) + 4),
-        BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, program - 1, 0, 2),
+        BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, lowest, 0, 2),
         BPF_JUMP(BPF_JMP | BPF_JGT | BPF_K, program + 1, 1, 0),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_TRAP),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
