@@ -102,7 +102,14 @@ fn heavy_a_killed_run_leaves_every_file_old_or_new() {
             };
             killed += usize::from(kill(&workspace, &specs[next], &kill_point));
             touched.push(next);
-            let tree = workspace.output_tree();
+            let mut tree = workspace.output_tree();
+            // A run undoes the strict umask of a new directory only at its end. The next complete run does it too,
+            // which is checked below.
+            for (path, (mode, _)) in &mut tree {
+                if path.ends_with('/') && *mode == 0o750 {
+                    *mode = 0o755;
+                }
+            }
             assert_old_or_new(&tree, &touched.iter().map(|spec| &fresh_renders[*spec]).collect::<Vec<_>>());
             left_work_dir += usize::from(workspace.out_dir().join(WORK_DIR).exists());
             let visible: Tree = tree.into_iter().filter(|(path, _)| !path.starts_with(WORK_DIR)).collect();
