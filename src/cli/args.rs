@@ -195,6 +195,12 @@ pub(super) fn with_default_spec(mut args: Vec<OsString>) -> Vec<OsString> {
     args
 }
 
+/// Whether a command line would be complete with [`DEFAULT_SPEC`], as `restore sessions` is. clap takes `sessions` for the
+/// spec there, and so says that the deployment is missing.
+pub(super) fn only_lacks_spec(args: &[OsString]) -> bool {
+    Cli::command().try_get_matches_from(with_default_spec(args.to_vec())).is_ok()
+}
+
 /// Whether `--from`, which takes several values, has also taken the deployment, as in `restore --from dump.rdb sessions`.
 pub(super) fn from_took_deployment(args: &[OsString]) -> bool {
     let matches = parse_leniently(args);

@@ -80,6 +80,11 @@ pub fn run() -> ExitCode {
         {
             output.usage_error(args::FROM_BEFORE_DEPLOYMENT)
         }
+        Err(error)
+            if error.kind() == ErrorKind::MissingRequiredArgument && args::only_lacks_spec(&arguments) =>
+        {
+            output.usage_error(args::NO_DEFAULT_SPEC)
+        }
         // The message quotes arguments, which may be file names from a glob, so it needs escaping.
         Err(error) if error.use_stderr() => {
             output.eprint(error.to_string());

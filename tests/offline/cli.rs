@@ -276,7 +276,10 @@ fn every_design_fits_every_starter_spec() {
 fn commands_fall_back_on_the_default_spec() {
     let dir = tempfile::tempdir().unwrap();
     let run = |line: &str| run_in(dir.path(), &line.split(' ').collect::<Vec<_>>());
-    assert!(run("drift").err.contains("there is no cachewright.toml here"));
+    for line in ["drift", "restore sessions", "failover sessions --to b"] {
+        assert!(run(line).err.contains("there is no cachewright.toml here"), "{line}");
+    }
+    assert!(run("restore prod.toml").err.contains("<DEPLOYMENT>"));
     run("init cluster");
     for (command, rest) in [
         ("explain", "catalog/cache-a1-7000 maxmemory --format json"),
