@@ -474,10 +474,17 @@ fn run_on_fleet(
     if !is_done && fleet.has_unresponsive_server() { Exit::Unchecked } else { exit }
 }
 
-/// Warns of users that lack permissions, and of the warnings of `check` that are new since the files were installed.
+/// Warns of users that lack permissions, of what `--local` leaves out, and of the warnings of `check` that are new since
+/// the files were installed.
 fn print_install_warnings(fleet: &mut Fleet<'_>, spec: &LoadedSpec, hosts: &HostArgs, output: &mut Output) {
     for missing in fleet.missing_permissions() {
         output.eprint(format!("warning: {missing}\n"));
+    }
+    // `up` lists all deviations at its end.
+    if hosts.local {
+        for deviation in spec.deviations.iter().filter(|deviation| deviation.omits_part_of_spec()) {
+            output.eprint(format!("note: {deviation}\n"));
+        }
     }
     let Compiled { diagnostics, sources, .. } = spec.as_written();
     let new_warnings = fleet.compare_warnings(diagnostics);

@@ -103,6 +103,25 @@ fn gate_a_spec_for_a_managed_service_runs_without_drift() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
+fn an_edit_that_cannot_run_locally_is_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let spec = dir.path().join("spec.toml");
+    let text = "name = 'kept'\nplatform = 'hosts'\n[redis.cache]\nversion = '8.2'\nhosts = ['10.0.0.1']\n\
+        users.admin = { password.env = 'ADMIN', rules = '~* +@all' }\n";
+    let backup = "backup = { to = '/backups', password.env = 'BACKUP', user-password.env = 'BACKUP_USER' }\n";
+
+    std::fs::write(&spec, text).unwrap();
+    let up = run_locally(dir.path(), &spec, &["up"]);
+    std::fs::write(&spec, format!("{text}{backup}")).unwrap();
+    let apply = run_locally(dir.path(), &spec, &["apply", "--local"]);
+    run_locally(dir.path(), &spec, &["down"]);
+
+    assert_eq!(apply.out, "nothing to do\n", "{}", up.combined_output());
+    assert!(apply.err.contains("`cache` makes no backups here"), "{}", apply.err);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
 fn memcached_changes_live_or_one_server_at_a_time() {
     optional::require("memcached");
     let dir = tempfile::tempdir().unwrap();

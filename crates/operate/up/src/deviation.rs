@@ -67,6 +67,22 @@ pub enum Deviation {
     ModuleArguments { deployment: String, names: Vec<String> },
 }
 
+impl Deviation {
+    /// Whether a part of the spec is left out here, so that an edit of that part gives `apply --local` nothing to do.
+    pub fn omits_part_of_spec(&self) -> bool {
+        matches!(
+            self,
+            Self::NoBackups { .. }
+                | Self::NoProxy { .. }
+                | Self::NoOutsidePrimary { .. }
+                | Self::DroppedSettings { .. }
+                | Self::NoSasl { .. }
+                | Self::Modules { .. }
+                | Self::ModuleArguments { .. }
+        )
+    }
+}
+
 /// `declared` is the model of a spec and `findings` its diagnostics. `local` is the same spec after the rewrite.
 pub(super) fn deviations(declared: &Model, findings: &Diagnostics, local: &Model) -> Vec<Deviation> {
     let mut found = Vec::new();
