@@ -74,9 +74,17 @@ fn a_value_only_restarts_the_pods_that_get_it() {
         format!("architecture: standalone, master: {{persistence: {{enabled: false}}, {master}}}, {others}")
     };
     for (master, others, expected) in [
-        ("nodeSelector: {a: b}", "", "[app-redis-master restarts: pod template, data]"),
-        ("resources: {requests: {cpu: 1}}", "", "[app-redis-master restarts: pod template, data]"),
-        ("podAnnotations: {a: b}", "", "[app-redis-master restarts: pod template, data]"),
+        ("nodeSelector: {a: b}", "", "master.nodeSelector[app-redis-master restarts: pod template, data]"),
+        (
+            "resources: {requests: {cpu: 1}}",
+            "",
+            "master.resources[app-redis-master restarts: pod template, data]",
+        ),
+        (
+            "podAnnotations: {a: b}",
+            "",
+            "master.podAnnotations[app-redis-master restarts: pod template, data]",
+        ),
         ("", "replica: {nodeSelector: {a: b}}", "replica.nodeSelector"),
         ("", "metrics: {resources: {limits: {cpu: 1}}}", "metrics.resources"),
         ("service: {ports: {redis: 6380}}", "", "[app-redis-master: published ports]"),

@@ -139,15 +139,15 @@ fn nothing_that_the_model_of_a_chart_makes_up_is_shown() {
 
     - **data-loss** in `app-redis-master` of `app.yaml`: volumes: the server then loads what is in the new place, or starts empty; check that the right data is there
     - **lockout** in `app-redis-master` of `app.yaml`: port: clients without TLS are disconnected, and can no longer connect; see who is connected
-    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: by hand; Kubernetes cannot change this field, so the workload must be created again; its volumes stay as they are
+    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: create the workload again; Kubernetes refuses an edit of this field, and existing volumes stay as they are
 
     <details open><summary><code>app.yaml</code></summary>
 
     | server | change | cost |
     |---|---|---|
-    | `app-redis-master` | `port` `6379 → 0` | restart |
+    | `app-redis-master` | `port` `6379 → 0` | restart, check first |
     | `app-redis-master` | `tls-port` `0 → 6379` | restart |
-    | `app-redis-master` | `volumes` `a volume of the chart at /data → kept at /data` | restart |
+    | `app-redis-master` | `volumes` `a volume of the chart at /data → kept at /data` | restart, check first |
     | `app-redis-master` | other edits: `pod template` | restart, not assessed |
 
     </details>
@@ -185,8 +185,8 @@ fn a_server_and_its_sentinel_have_their_own_ports() {
     let comment = comment_between("app.yaml", &old, &old.replace("ClusterIP", "LoadBalancer"));
     let rows: Vec<&str> = comment.lines().filter(|line| line.contains("`published ports`")).collect();
     assert_snapshot!(rows.join("\n"), @"
-    | `app-redis-node` | `published ports` `6379 (in the cluster) → 6379 (load balancer)` | apply the Service |
-    | `sentinels-mymaster` | `published ports` `26379 (in the cluster) → 26379 (load balancer)` | apply the Service |
+    | `app-redis-node` | `published ports` `6379 (in the cluster) → 6379 (load balancer)` | apply the Service, check first |
+    | `sentinels-mymaster` | `published ports` `26379 (in the cluster) → 26379 (load balancer)` | apply the Service, check first |
     ");
 }
 
@@ -208,7 +208,7 @@ fn other_keys_share_one_row_without_their_values() {
     assert_snapshot!(comment_between("app.yaml", WORKLOAD, &edited), @"
     ### Cache changes
 
-    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: by hand; Kubernetes cannot change this field, so the workload must be created again; its volumes stay as they are
+    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: create the workload again; Kubernetes refuses an edit of this field, and existing volumes stay as they are
 
     <details open><summary><code>app.yaml</code></summary>
 
@@ -357,4 +357,27 @@ fn the_comment_has_exactly_the_findings_that_a_commit_adds_to_check() {
         assert_eq!(added.values().sum::<usize>(), count, "{edit}\n{comment}");
         team.run("git add -A; git commit -qm edit", 0);
     }
+}
+
+#[test]
+fn an_edit_of_a_chart_is_named_in_the_terms_of_its_values() {
+    let old = RELEASE.replace(
+        "architecture: standalone",
+        "replica: {replicaCount: 3}\n    master: {persistence: {size: 8Gi}}",
+    );
+    assert_snapshot!(comment_between("app.yaml", &old, &old.replace("Count: 3", "Count: 2")), @"
+    ### Risks
+
+    - **removal** in `app-redis-replicas-2` of `app.yaml`: make sure that no client depends on this node's address
+
+    <details open><summary><code>app.yaml</code></summary>
+
+    | server | change | cost |
+    |---|---|---|
+    | `app-redis-master` (app-redis-replicas-2) | `server` removed | check first |
+
+    </details>
+    ");
+    let resize = comment_between("app.yaml", &old, &old.replace("8Gi", "16Gi"));
+    assert!(resize.contains("`master.persistence`") && resize.contains("**manual**"), "{resize}");
 }

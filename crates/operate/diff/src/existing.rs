@@ -227,8 +227,11 @@ fn value_changes<'m>(
     matched: &[(AnyNode<'m>, AnyNode<'m>)],
     changed: &[NodeDiff<'m>],
 ) -> Vec<(String, Change)> {
+    // A key of the pod, or an empty restart, does not tell the user which of their values causes it.
+    let shows_cause = |change: &Change| !keys::is_only_named(change) && change.subject != Subject::Data;
+    let changed = changed.iter().filter(|entry| entry.changes.iter().any(shows_cause));
+    let changed: BTreeSet<String> = changed.map(|entry| entry.node.group_dir()).collect();
     // The servers of one chart share its values, so their address identifies the chart.
-    let changed: BTreeSet<String> = changed.iter().map(|entry| entry.node.group_dir()).collect();
     let changed_nodes = matched.iter().filter(|(_, node)| changed.contains(&node.group_dir()));
     let changed_charts: BTreeSet<_> =
         changed_nodes.filter_map(|(_, node)| Side::new(new, node).values()).map(std::ptr::from_ref).collect();

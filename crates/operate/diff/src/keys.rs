@@ -8,7 +8,7 @@ use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_model::KeyEdit;
 use cachewright_model::runtime::{Runtime, Values};
 
-const FIXED_KEY: &str = "Kubernetes cannot change this field, so the workload must be created again; its volumes stay as they are";
+const FIXED_KEY: &str = "Kubernetes refuses an edit of this field, and existing volumes stay as they are";
 
 /// The change of a key. It has no action, because only some callers know what the edit costs.
 fn change(name: &str, edit: &KeyEdit) -> Change {
@@ -59,7 +59,8 @@ pub(super) fn runtime_changes(
             Runtime::ENVIRONMENT if is_explained && new.values.is_some() => continue,
             Runtime::ENVIRONMENT if is_explained => Change { hazard: None, ..change },
             _ if Runtime::FIXED_KEYS.contains(&key) && is_same_workload => {
-                Change { hazard: None, ..change.action(Action::Manual("by hand".to_owned())).note(FIXED_KEY) }
+                let action = Action::Manual("create the workload again".to_owned());
+                Change { hazard: None, ..change.action(action).note(FIXED_KEY) }
             }
             // Compose leaves these out of the hash that decides whether it replaces a container (`ServiceHash`).
             "depends_on" | "profiles" | "pull_policy" => {

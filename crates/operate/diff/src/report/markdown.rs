@@ -326,8 +326,16 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
         let mut subjects_by_warning: BTreeMap<(ConcernKind, String), BTreeSet<String>> = BTreeMap::new();
         for group in &section.groups {
             for change in &group.changes {
-                for warning in change_warnings(change, report.is_spec) {
-                    subjects_by_warning.entry(warning).or_default().extend(subject_names(group, change));
+                for (kind, warning) in change_warnings(change, report.is_spec) {
+                    // Without a spec, a deployment is named after its primary, which stays if a replica is removed.
+                    if change.subject == Subject::Server && !report.is_spec && !group.nodes.is_empty() {
+                        for node in &group.nodes {
+                            add(&node.id().0, kind.clone(), &warning);
+                        }
+                    } else {
+                        let subjects = subjects_by_warning.entry((kind, warning)).or_default();
+                        subjects.extend(subject_names(group, change));
+                    }
                 }
             }
         }
@@ -476,14 +484,14 @@ fn values(change: &Change) -> String {
     }
 }
 
-/// The top of the comment has the warnings, so this only says if there is none to give.
+/// The cost as in the terminal. But "check first" refers to a warning at the top, and there may be none for a change that
+/// is not assessed.
 fn cost(change: &Change) -> String {
+    if !is_not_assessed(change) {
+        return text(&wording::cost(change));
+    }
     let cost = wording::cost(&Change { hazard: None, ..change.clone() });
-    text(&match (cost.is_empty(), is_not_assessed(change)) {
-        (_, false) => cost,
-        (true, true) => "not assessed".to_owned(),
-        (false, true) => format!("{cost}, not assessed"),
-    })
+    if cost.is_empty() { "not assessed".to_owned() } else { text(&format!("{cost}, not assessed")) }
 }
 
 fn table(rows: &[Row]) -> String {
