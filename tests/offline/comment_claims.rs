@@ -381,3 +381,16 @@ fn an_edit_of_a_chart_is_named_in_the_terms_of_its_values() {
     let resize = comment_between("app.yaml", &old, &old.replace("8Gi", "16Gi"));
     assert!(resize.contains("`master.persistence`") && resize.contains("**manual**"), "{resize}");
 }
+
+#[test]
+fn a_default_memory_limit_names_the_value_that_replaces_it() {
+    let old = format!("{RELEASE}    commonConfiguration: maxmemory 1gb\n");
+    let team = Team::empty();
+    team.write("app.yaml", &old);
+    assert!(team.run("cachewright check .", 1).contains("chart's default: its value `master.resources`"));
+
+    let same_limit = format!("{old}    master: {{resourcesPreset: nano}}\n");
+    team.write("app.yaml", &same_limit);
+    assert!(!team.run("cachewright check .", 1).contains("chart's default"));
+    assert!(!comment_between("app.yaml", &old, &same_limit).contains("restart"));
+}

@@ -70,6 +70,8 @@ pub struct Runtime {
     pub is_namespace_assumed: bool,
     /// In bytes.
     pub memory_limit: Option<Spanned<u64>>,
+    /// If the memory limit is only the default of a chart, the value that replaces it, such as `master.resources`.
+    pub memory_limit_field: Option<String>,
     /// In thousandths of a core.
     pub cpu_request: Option<u64>,
     /// Where the other containers of its pod are named, except those that are servers.

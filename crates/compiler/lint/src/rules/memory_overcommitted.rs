@@ -6,6 +6,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Rule, quoted_list};
 use cachewright_model::Model;
+use cachewright_model::runtime::Runtime;
 use cachewright_model::sizing::footprint::{Footprint, MemoryUse, PROCESS_BYTES, footprints};
 use cachewright_servers::names::{MAXMEMORY, MEMORY_LIMIT};
 use cachewright_servers::value::format_size_rounded;
@@ -134,10 +135,20 @@ pub(super) fn suggest_max_memory(
     limit: u64,
 ) -> Diagnostic {
     let megabytes = ((limit.saturating_sub(PROCESS_BYTES) >> 20) * 3 / 4).max(2);
+    let diagnostic = note_default_limit(diagnostic, server.runtime);
     // Only memcached has no config. Its limit is a number of megabytes.
     match server.config() {
         Some(_) => diagnostic.suggest(help, MAXMEMORY, format!("{megabytes}mb")),
         None => diagnostic.suggest(help, MEMORY_LIMIT, i128::from(megabytes)),
+    }
+}
+
+/// Says where a memory limit comes from if the user has not written it.
+pub(super) fn note_default_limit(diagnostic: Diagnostic, runtime: &Runtime) -> Diagnostic {
+    match &runtime.memory_limit_field {
+        Some(field) => diagnostic
+            .note(format!("the memory limit is the chart's default: its value `{field}` sets another")),
+        None => diagnostic,
     }
 }
 

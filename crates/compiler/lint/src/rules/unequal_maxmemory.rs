@@ -37,7 +37,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// `maxmemory`, and holds whatever its primary does.
 fn check_container_limit(link: &Link<'_>) -> Option<Diagnostic> {
     // In a replication link, the client is the replica and the server is its primary.
-    let limit = link.client.runtime()?.memory_limit?;
+    let runtime = link.client.runtime()?;
+    let limit = runtime.memory_limit?;
     let data = link.server.config.bytes(MAXMEMORY)?;
     // `memory-overcommitted` reports a limit below the replica's own `maxmemory`.
     let is_reported = link.client.config.bytes(MAXMEMORY).is_some_and(|own| own > limit.value);
@@ -45,12 +46,11 @@ fn check_container_limit(link: &Link<'_>) -> Option<Diagnostic> {
         return None;
     }
     let title = format!("{} has less memory than its primary {} may fill", link.client, link.server);
-    Some(
-        Diagnostic::new(RULE, limit.span, title)
-            .related(link.server.config.setting_or_node_span(MAXMEMORY), "the limit of the primary")
-            .help("give the replica as much memory as the primary")
-            .note("it is killed once the data no longer fits, and then fails at each new sync"),
-    )
+    let diagnostic = Diagnostic::new(RULE, limit.span, title)
+        .related(link.server.config.setting_or_node_span(MAXMEMORY), "the limit of the primary")
+        .help("give the replica as much memory as the primary")
+        .note("it is killed once the data no longer fits, and then fails at each new sync");
+    Some(super::memory_overcommitted::note_default_limit(diagnostic, runtime))
 }
 
 /// Nodes that can be promoted but have a lower limit than the initial primary of their shard, each with that primary.

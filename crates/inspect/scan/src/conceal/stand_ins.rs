@@ -168,6 +168,7 @@ impl StandIns {
             network: _,
             ports: _,
             memory_limit: _,
+            memory_limit_field: _,
             cpu_request: _,
             sidecars: _,
             open_files_limit: _,

@@ -5,7 +5,7 @@
 
 use std::str::FromStr;
 
-use cachewright_diagnostic::{MappedText, Spanned};
+use cachewright_diagnostic::{MappedText, Provenance, Spanned};
 use cachewright_model::Fingerprints;
 use cachewright_model::runtime::{Probe, ProbeAction, ProbeKind, Runtime};
 
@@ -24,12 +24,13 @@ const PROBES: [(&str, ProbeKind); 3] = [
 
 /// The keys that become a part of a server or its runtime.
 const INTERPRETED_IN_POD: [&str; 4] = ["containers", "hostNetwork", "initContainers", "volumes"];
-const INTERPRETED_IN_CONTAINER: [&str; 9] = [
+const INTERPRETED_IN_CONTAINER: [&str; 10] = [
     "args",
     "command",
     "env",
     "envFrom",
     "image",
+    "resources.defaultOf",
     "resources.limits.memory",
     "securityContext.readOnlyRootFilesystem",
     "volumeMounts",
@@ -132,9 +133,12 @@ fn literal_variables(container: &Yaml) -> Environment {
 pub(super) fn with_limits(resources: &Yaml) -> Runtime {
     let limit = &resources["limits"]["memory"];
     let millibytes = limit.as_str().and_then(milli_units).filter(|value| *value > 0);
+    // Our templates of charts write `defaultOf`. Kubernetes has no such field.
+    let field = resources["defaultOf"].text().filter(|field| field.provenance() == Provenance::Derived);
     Runtime {
         platform: cachewright_platforms::kubernetes::platform(),
         memory_limit: millibytes.map(|value| Spanned::new(value.div_ceil(1000), limit.span)),
+        memory_limit_field: field.map(|field| field.as_str().to_owned()),
         ..Runtime::default()
     }
 }
