@@ -139,7 +139,7 @@ fn nothing_that_the_model_of_a_chart_makes_up_is_shown() {
 
     - **data-loss** in `app-redis-master` of `app.yaml`: volumes: the server then loads what is in the new place, or starts empty; check that the right data is there
     - **lockout** in `app-redis-master` of `app.yaml`: port: clients without TLS are disconnected, and can no longer connect; see who is connected
-    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: create the workload again; Kubernetes refuses an edit of this field, and existing volumes stay as they are
+    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: create the workload again; Kubernetes refuses an edit of this field; `kubectl delete --cascade=orphan` keeps the existing volumes as they are
 
     <details open><summary><code>app.yaml</code></summary>
 
@@ -208,7 +208,7 @@ fn other_keys_share_one_row_without_their_values() {
     assert_snapshot!(comment_between("app.yaml", WORKLOAD, &edited), @"
     ### Cache changes
 
-    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: create the workload again; Kubernetes refuses an edit of this field, and existing volumes stay as they are
+    - **manual** in `app-redis-master` of `app.yaml`: volumeClaimTemplates: create the workload again; Kubernetes refuses an edit of this field; `kubectl delete --cascade=orphan` keeps the existing volumes as they are
 
     <details open><summary><code>app.yaml</code></summary>
 

@@ -8,7 +8,8 @@ use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
 use cachewright_model::KeyEdit;
 use cachewright_model::runtime::{Runtime, Values};
 
-const FIXED_KEY: &str = "Kubernetes refuses an edit of this field, and existing volumes stay as they are";
+/// A plain `kubectl delete` also deletes the volumes if `persistentVolumeClaimRetentionPolicy` has `whenDeleted: Delete`.
+const FIXED_KEY: &str = "Kubernetes refuses an edit of this field; `kubectl delete --cascade=orphan` keeps the existing volumes as they are";
 
 /// The change of a key. It has no action, because only some callers know what the edit costs.
 fn change(name: &str, edit: &KeyEdit) -> Change {
