@@ -14,7 +14,6 @@ use cachewright_files::{AccessPolicy, FileError, is_stdin, reject_checkout_symli
 use cachewright_live::Address;
 pub(super) use cachewright_model::spec::DEFAULT_SPEC;
 use cachewright_servers::value::parse_duration;
-use clap::parser::ValueSource;
 use clap::{Args, ColorChoice, Command, CommandFactory, Parser, Subcommand, ValueEnum};
 
 use super::exit::Exit;
@@ -184,9 +183,9 @@ pub(super) fn with_default_spec(mut args: Vec<OsString>) -> Vec<OsString> {
     let matches = parse_leniently(&args);
     let Some((command, matches)) = matches.subcommand() else { return args };
     let Ok(Some(spec)) = matches.try_get_one::<PathBuf>("spec") else { return args };
-    // With `--url`, a command works without a spec.
-    let has_url = matches.try_contains_id("url").unwrap_or(false);
-    if looks_like_file(spec) || has_url {
+    // A spec may have any name, as long as there is no default spec that the file could displace.
+    let is_only_spec = spec.is_file() && !Path::new(DEFAULT_SPEC).exists();
+    if looks_like_file(spec) || is_only_spec || has_url(matches) {
         return args;
     }
     if let Some(command_index) = (1..args.len()).find(|index| args[*index] == command) {
@@ -195,21 +194,12 @@ pub(super) fn with_default_spec(mut args: Vec<OsString>) -> Vec<OsString> {
     args
 }
 
-/// Whether a command line would be complete with [`DEFAULT_SPEC`], as `restore sessions` is. clap takes `sessions` for the
-/// spec there, and so says that the deployment is missing.
-pub(super) fn only_lacks_spec(args: &[OsString]) -> bool {
-    Cli::command().try_get_matches_from(with_default_spec(args.to_vec())).is_ok()
-}
-
 /// Whether `--from`, which takes several values, has also taken the deployment, as in `restore --from dump.rdb sessions`.
 pub(super) fn from_took_deployment(args: &[OsString]) -> bool {
     let matches = parse_leniently(args);
     let Some(("restore", restore)) = matches.subcommand() else { return false };
     let source_count = restore.get_many::<String>("from").map_or(0, Iterator::count);
-    // Without a cachewright.toml, a deployment before `--from` is parsed as the spec.
-    let names_deployment = restore.contains_id("deployment")
-        || restore.get_one::<PathBuf>("spec").is_some_and(|spec| !looks_like_file(spec));
-    source_count > 1 && !names_deployment
+    source_count > 1 && !restore.contains_id("deployment")
 }
 
 /// Parses as much as possible of a command line that may be wrong.
@@ -224,18 +214,16 @@ fn looks_like_file(path: &Path) -> bool {
     is_spec_name(path) || ["/", "./", "../"].iter().any(|start| path.to_string_lossy().starts_with(start))
 }
 
-/// Whether the command falls back on [`DEFAULT_SPEC`], and that does not exist.
+/// Whether the command needs [`DEFAULT_SPEC`], and that does not exist.
 pub(super) fn lacks_spec(matches: &clap::ArgMatches) -> bool {
     let Some((_, matches)) = matches.subcommand() else { return false };
-    let uses_default = value_source(matches, "spec") == Some(ValueSource::DefaultValue);
-    let has_url = value_source(matches, "url").is_some();
-    uses_default && !has_url && !Path::new(DEFAULT_SPEC).exists()
+    let Ok(Some(spec)) = matches.try_get_one::<PathBuf>("spec") else { return false };
+    spec == Path::new(DEFAULT_SPEC) && !has_url(matches) && !spec.exists()
 }
 
-/// Like clap's `value_source`, which panics in debug builds if the command has no such argument.
-fn value_source(matches: &clap::ArgMatches, id: &str) -> Option<ValueSource> {
-    matches.try_contains_id(id).ok()?;
-    matches.value_source(id)
+/// With `--url`, a command works without a spec.
+fn has_url(matches: &clap::ArgMatches) -> bool {
+    matches.try_contains_id("url").unwrap_or(false)
 }
 
 /// For the commands that exit with 1 if they find something.
@@ -447,7 +435,7 @@ mod tests {
             ("failover", false),
         ] {
             let args: Vec<OsString> = format!("cachewright {line}").split(' ').map(OsString::from).collect();
-            assert_eq!(from_took_deployment(&args), expected, "{line}");
+            assert_eq!(from_took_deployment(&with_default_spec(args)), expected, "{line}");
         }
     }
 }

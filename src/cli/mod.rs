@@ -42,18 +42,15 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{ColorChoice, FromArgMatches};
 
-use self::args::{Cli, DEFAULT_SPEC};
+use self::args::Cli;
 use self::output::Output;
 
 /// Runs the command that the process's arguments name.
 pub fn run() -> ExitCode {
-    let mut arguments: Vec<_> = std::env::args_os().collect();
+    let arguments: Vec<_> = std::env::args_os().collect();
     // Checked before parsing, because clap's errors quote the arguments.
     let has_password = credentials::any_has_password(&arguments);
-    // Turns `drift sessions` into `drift cachewright.toml sessions`.
-    if std::path::Path::new(DEFAULT_SPEC).exists() {
-        arguments = args::with_default_spec(arguments);
-    }
+    let arguments = args::with_default_spec(arguments);
     let matches = args::command().try_get_matches_from(&arguments);
     let lacks_spec = matches.as_ref().is_ok_and(args::lacks_spec);
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
@@ -79,11 +76,6 @@ pub fn run() -> ExitCode {
                 && args::from_took_deployment(&arguments) =>
         {
             output.usage_error(args::FROM_BEFORE_DEPLOYMENT)
-        }
-        Err(error)
-            if error.kind() == ErrorKind::MissingRequiredArgument && args::only_lacks_spec(&arguments) =>
-        {
-            output.usage_error(args::NO_DEFAULT_SPEC)
         }
         // The message quotes arguments, which may be file names from a glob, so it needs escaping.
         Err(error) if error.use_stderr() => {

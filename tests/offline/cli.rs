@@ -276,7 +276,7 @@ fn every_design_fits_every_starter_spec() {
 fn commands_fall_back_on_the_default_spec() {
     let dir = tempfile::tempdir().unwrap();
     let run = |line: &str| run_in(dir.path(), &line.split(' ').collect::<Vec<_>>());
-    for line in ["drift", "restore sessions", "failover sessions --to b"] {
+    for line in ["drift", "drift sessions", "plan sessions", "restore sessions", "failover sessions --to b"] {
         assert!(run(line).err.contains("there is no cachewright.toml here"), "{line}");
     }
     assert!(run("restore prod.toml").err.contains("<DEPLOYMENT>"));
