@@ -24,8 +24,8 @@ pub fn commands(model: &Model, nodes: &[AnyNode<'_>], files: &[Artifact], spec: 
         platforms.entry(node.platform()).or_default().push(*node);
     }
     let mut text = format!(
-        "`plan` and `apply` only work on the platform `hosts`. On the others, `diff` shows what an edit changes, and \
-         these commands deploy it:\n\n  {}\n",
+        "`plan` and `apply` only install files on the platform `hosts`. On the others, `diff` shows what an edit \
+         changes, and these commands deploy it:\n\n  {}\n",
         command_line("render", spec, ["-o", "out"])
     );
     for (platform, selected) in platforms {
