@@ -59,8 +59,10 @@ pub enum RepositoryError {
     NoRestic,
     #[error("the secret {0} is not available on this machine")]
     MissingSecret(SecretRef),
-    #[error("{0} has no backup repository that you can read. The first backup creates one")]
+    #[error("{0} has no backup repository. The first backup creates one")]
     NotHere(String),
+    #[error("you may not read {0}: run cachewright as root, or as the owner of the backups")]
+    Forbidden(String),
     #[error("the password does not open the repository")]
     WrongPassword,
     #[error("the repository did not answer within {} seconds", LIST_TIMEOUT.as_secs())]
@@ -89,7 +91,7 @@ impl RepositoryError {
 
     /// Whether the repository may be fine, and readable from another machine.
     pub fn is_about_this_machine(&self) -> bool {
-        matches!(self, Self::NoRestic | Self::MissingSecret(_) | Self::NotHere(_))
+        matches!(self, Self::NoRestic | Self::MissingSecret(_) | Self::NotHere(_) | Self::Forbidden(_))
     }
 }
 
@@ -165,9 +167,12 @@ impl LocalRestic {
     /// Fails with an error that [is about this machine](RepositoryError::is_about_this_machine). It does not run restic yet.
     pub fn new(backup: &Backup, source: &dyn SecretSource) -> Result<Self, RepositoryError> {
         if let Some(dir) = backup.policy.repository.directory()
-            && File::open(Path::new(dir).join("config")).is_err()
+            && let Err(error) = File::open(Path::new(dir).join("config"))
         {
-            return Err(RepositoryError::NotHere(dir.to_owned()));
+            return Err(match error.kind() {
+                io::ErrorKind::PermissionDenied => RepositoryError::Forbidden(dir.to_owned()),
+                _ => RepositoryError::NotHere(dir.to_owned()),
+            });
         }
         let mut secrets = Vec::new();
         for (variable, reference) in backup.repository_secrets() {
