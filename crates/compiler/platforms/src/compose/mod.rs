@@ -54,14 +54,15 @@ impl Backend for Compose {
         names.splice(..0, proxies);
         let up = format!("docker compose -f out/{FILE} up --wait");
         vec![
-            "# This starts what is missing. Passwords come from the environment, or from `--env-file`."
+            "# This starts what is missing. Passwords come from the environment, or from the file in COMPOSE_ENV_FILES."
                 .to_owned(),
             format!("{up} --no-recreate"),
             "# This replaces changed containers one at a time, so that their replicas keep the data."
                 .to_owned(),
-            format!("for name in {}; do", names.join(" ")),
-            format!("    {up} --no-deps \"$name\" || break"),
-            "done".to_owned(),
+            // The subshell keeps the exit code of a failure, and does not close the user's terminal.
+            format!("(for name in {}; do", names.join(" ")),
+            format!("    {up} --no-deps \"$name\" || exit"),
+            "done)".to_owned(),
         ]
     }
 
