@@ -4,6 +4,7 @@
 //! A `Writer` is that client. In one round it writes each of its keys once, and `finish` fails if an acknowledged
 //! write was lost.
 
+use std::collections::BTreeMap;
 use std::process::Command;
 
 use cachewright_test_servers::files::{set_mode, write};
@@ -104,15 +105,21 @@ impl Project {
         (output.status.success(), stdout_and_stderr(&output))
     }
 
-    #[track_caller]
-    fn assert_no_drift(&self) {
-        let via = self.network.addresses().into_iter().map(|(name, address)| {
+    /// A command of cachewright that reaches each node at the address that it has in `addresses`.
+    fn cachewright_via(&self, subcommand: &str, addresses: &BTreeMap<String, String>) -> Command {
+        let via = addresses.iter().map(|(name, address)| {
             let port = if name.starts_with("sentinels") { 26379 } else { 6379 };
             format!("--via={name}:{port}={address}:{port}")
         });
         let mut command = cachewright();
-        command.arg("drift").args(via).envs(VARIABLES.map(|name| (name, PASSWORD))).current_dir(&self.dir);
+        command.arg(subcommand).args(via).envs(VARIABLES.map(|name| (name, PASSWORD))).current_dir(&self.dir);
         command.env("REPLICA_PASSWORD", format!("{PASSWORD}\n"));
+        command
+    }
+
+    #[track_caller]
+    fn assert_no_drift(&self) {
+        let mut command = self.cachewright_via("drift", &self.network.addresses());
         let mut last = String::new();
         let is_clean = try_until(TIMEOUT, || {
             let run = capture(&mut command);
@@ -153,6 +160,7 @@ fn loses_no_write(topology: Topology, server: &Server) {
     }
     let stall = writer.longest_stall();
 
+    let old_addresses = network.addresses();
     project.run(&["down"]);
     // Every replica finds another shard's node, or a sentinel, at the old address of its primary.
     let mut rotated = nodes.clone();
@@ -161,6 +169,12 @@ fn loses_no_write(topology: Topology, server: &Server) {
     project.up(&[]);
     println!("{stall:?} without writes in the replacement; then {:?}", writer.finish());
     project.assert_no_drift();
+
+    // With the old addresses, every server looks like another node. Fixes for that would break a healthy deployment.
+    for subcommand in ["drift", "analyze"] {
+        let stale = capture(&mut project.cachewright_via(subcommand, &old_addresses)).combined_output();
+        assert!(stale.contains("update `--via`") && !stale.contains("fix:"), "{stale}");
+    }
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
             return login_advice(error, connection.login.as_ref());
         }
         Error::NoConnection(_) | Error::ConnectionLost(_) => {
-            "check that the server is running and that this machine can reach its port. To connect through a tunnel, use `--via`"
+            "check that the server is running and that this machine can reach its port. To connect through a tunnel or to Compose, use `--via`"
         }
         Error::Ssh(_) | Error::ForwardingRefused { .. } => {
             "the server itself may be healthy: see `cachewright explain drift#through-a-bastion---via`"
@@ -108,6 +108,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         Error::NoEndpoint(platform) => platform.advice().without_endpoint.as_deref().unwrap_or("add it"),
         Error::Service(_) => "see `cachewright explain platforms#managed-services`",
         Error::UnknownServer(_) => "check that this address leads to the server in the spec",
+        Error::OtherNode(_) => "containers get other addresses when they restart: update `--via`",
     };
     help.to_owned()
 }

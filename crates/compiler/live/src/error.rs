@@ -54,6 +54,9 @@ pub enum Error {
     NoPerm(String),
     #[error("another kind of server answered: {0}")]
     UnknownServer(String),
+    /// Has the name of the node of the spec that answered instead.
+    #[error("this address leads to {0}")]
+    OtherNode(String),
     #[error("the server cannot be checked: {0}")]
     Unsupported(String),
     #[error("it is on {}, and the spec has no `managed.endpoint`", .0.title())]
@@ -134,7 +137,7 @@ impl Error {
                 ErrorKind::Busy
             }
             Error::NoPerm(_) => ErrorKind::Forbidden,
-            Error::UnknownServer(_) => ErrorKind::UnknownServer,
+            Error::UnknownServer(_) | Error::OtherNode(_) => ErrorKind::UnknownServer,
             Error::Unsupported(_) => ErrorKind::Unsupported,
         }
     }

@@ -238,11 +238,11 @@ pub async fn observe_node(
     timeouts: Timeouts,
 ) -> Result<NodeState, Error> {
     let deployment = node.deployment;
-    match deployment.kind {
+    let state = match deployment.kind {
         NodeKind::Server => {
             let in_cluster = deployment.in_cluster();
             let state = observe_server(server, Some(&deployment.target), in_cluster, timeouts).await?;
-            Ok(NodeState::Server(Box::new(state)))
+            NodeState::Server(Box::new(state))
         }
         NodeKind::Sentinel => {
             let names: Vec<String> = model
@@ -251,12 +251,24 @@ pub async fn observe_node(
                 .collect();
             let user = server.login.as_ref().and_then(|login| deployment.user(login.user.as_ref()?));
             let is_observer = user.is_some_and(|user| user.derived_from == Some(Derivation::Observer));
-            Ok(NodeState::Sentinel(Box::new(observe_sentinel(server, &names, is_observer, timeouts).await?)))
+            NodeState::Sentinel(Box::new(observe_sentinel(server, &names, is_observer, timeouts).await?))
         }
-        NodeKind::Memcached => {
-            let state = observe_memcached(server, timeouts).await?;
-            Ok(NodeState::Memcached(Box::new(state)))
-        }
+        NodeKind::Memcached => NodeState::Memcached(Box::new(observe_memcached(server, timeouts).await?)),
+    };
+    check_container_identity(model, node, &state)?;
+    Ok(state)
+}
+
+/// Fails if `state` is that of another container of the spec than `node`, as with an outdated `--via`. Advice about
+/// roles would then send replicas and sentinels to the wrong server, and a restore could fill the wrong deployment.
+pub fn check_container_identity(model: &Model, node: &AnyNode<'_>, state: &NodeState) -> Result<(), Error> {
+    // A container keeps its configuration file in a directory with the name of its node.
+    let dir = state.observed().and_then(|observed| Path::new(observed.config_file.as_ref()?).parent());
+    let Some(dir) = dir.filter(|_| node.platform().has_containers()) else { return Ok(()) };
+    match AnyNode::all(model).find(|other| other.platform().has_containers() && dir.ends_with(&other.id().0))
+    {
+        Some(actual) if actual.id() != node.id() => Err(Error::OtherNode(actual.name())),
+        _ => Ok(()),
     }
 }
 

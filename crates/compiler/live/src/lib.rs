@@ -107,8 +107,8 @@ pub use self::discover::{
 };
 pub use self::error::{Error, ErrorKind, ServiceError};
 pub use self::fleet::{
-    FleetAccess, LoginOverride, NodeState, ServerTls, connect_options, declared_address, key_password,
-    observe, observe_node, renamed_commands, run_concurrently,
+    FleetAccess, LoginOverride, NodeState, ServerTls, check_container_identity, connect_options,
+    declared_address, key_password, observe, observe_node, renamed_commands, run_concurrently,
 };
 pub use self::identity::Identity;
 pub use self::keys::{KeySample, KeyType, SampledKey, hot_keys, sample, scan_all, start_hot_key_tracking};

@@ -19,7 +19,7 @@ pub fn targets(discovery: &Discovery) -> Vec<MeasureTarget<'static>> {
             group: group.clone(),
             is_linked: set.is_linked,
             name: server.options.address.to_string(),
-            spec_node: None,
+            spec: None,
             keyspaces: Vec::new(),
             connection_details: server.details.clone(),
             endpoint: server.endpoint.clone(),

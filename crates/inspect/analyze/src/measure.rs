@@ -12,8 +12,8 @@ use cachewright_lint::failover::PeerTask;
 use cachewright_live::memcached::observe_memcached;
 use cachewright_live::{
     Address, BackupStatus, ConnectOptions, ConnectionDetails, Error, FleetAccess, Instance, NodeState,
-    PeerAccess, Place, Protocol, Reading, SampledKey, ServerState, Timeouts, is_listening,
-    read_backup_status, read_peer_access, run_concurrently, start_hot_key_tracking,
+    PeerAccess, Place, Protocol, Reading, SampledKey, ServerState, Timeouts, check_container_identity,
+    is_listening, read_backup_status, read_peer_access, run_concurrently, start_hot_key_tracking,
 };
 use cachewright_model::peers::{Endpoint, is_host};
 use cachewright_model::{AnyNode, Keyspace, Model, ReadConfig};
@@ -39,7 +39,8 @@ pub struct MeasureTarget<'m> {
     /// See [`MeasuredNode::is_linked`].
     pub is_linked: bool,
     pub name: String,
-    pub spec_node: Option<AnyNode<'m>>,
+    /// The spec and the node in it, if there is one.
+    pub spec: Option<(&'m Model, AnyNode<'m>)>,
     pub keyspaces: Vec<&'m Keyspace>,
     pub connection_details: ConnectionDetails,
     /// Where its peers reach it.
@@ -67,7 +68,7 @@ pub fn endpoints<'m>(
             group: node.group_dir(),
             is_linked: deployment.is_sentinel() || !deployment.is_standalone(),
             name: node.id().to_string(),
-            spec_node: Some(*node),
+            spec: Some((model, *node)),
             keyspaces,
             connection_details: ConnectionDetails::new(model, node, access),
             endpoint: Endpoint::from_node(model, node),
@@ -272,7 +273,7 @@ impl<'m> MeasureTarget<'m> {
         MeasuredNode {
             group_name: self.group.clone(),
             name: self.name.clone(),
-            spec_node: self.spec_node,
+            spec_node: self.spec.map(|(_, node)| node),
             connection: self.connection_details.clone(),
             is_linked: self.is_linked,
             endpoint: self.endpoint.clone(),
@@ -298,8 +299,12 @@ impl<'r, 'm> Measurement<'r, 'm> {
     fn start(endpoints: &'r [MeasureTarget<'m>], options: MeasureOptions) -> Self {
         let timeouts = options.timeouts;
         let readings = run_concurrently(endpoints.iter(), options.concurrency, async |endpoint| {
-            cachewright_live::read(&endpoint.connect_options.clone()?, endpoint.recent.as_ref(), timeouts)
-                .await
+            let server = endpoint.connect_options.clone()?;
+            let reading = cachewright_live::read(&server, endpoint.recent.as_ref(), timeouts).await?;
+            if let Some((model, node)) = &endpoint.spec {
+                check_container_identity(model, node, &reading.state)?;
+            }
+            Ok(reading)
         });
         let nodes = endpoints
             .iter()
