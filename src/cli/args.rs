@@ -155,7 +155,7 @@ pub(super) fn suggest_alternative(args: &[OsString]) -> Option<&'static str> {
         ),
         "build" | "compile" | "generate" => Some("to write the files, use `cachewright render -o DIR`"),
         "backup" | "backups" => Some(
-            "a `backup` table in the spec makes backups, and `cachewright restore --list` shows them: see `cachewright explain backup`",
+            "a `backup` table in the spec makes backups, and `cachewright restore --list` shows them. To make one now, see `cachewright explain backup#back-up-now`",
         ),
         "version" => Some("to see the version, use `cachewright --version`"),
         "diff" if has("--live") || args.iter().any(|arg| arg.to_string_lossy().starts_with("--url")) => {

@@ -19,7 +19,7 @@ const CHECK_HOST: &str = r#"command -v restic >/dev/null || echo 'restic is miss
 id "$4" >/dev/null 2>&1 ||
     echo "backups need a system user of their own: create it with \`sudo useradd --system --user-group --shell /usr/sbin/nologin $4\`"
 [ -z "$3" ] || [ -e "$3" ] || id "$4" >/dev/null 2>&1 ||
-    echo "backups need the directory $3: mount it, or create it after the user, with \`sudo install -d -m 700 -o $4 -g $4 $3\`"
+    echo "backups need the directory $3: mount a shared one, or keep only the backups of this host there: after the user, create it with \`sudo install -d -m 700 -o $4 -g $4 $3\`"
 [ ! -e "$3" ] || id "$4" >/dev/null 2>&1 ||
     echo "the new user $4 must be able to write to $3: if the directory is only for these backups, run \`sudo chown $4: $3\`"
 can_change() {
@@ -35,7 +35,7 @@ can_change() {
 
 /// Runs as the repository's user. The argument is the repository's directory.
 const CHECK_DIRECTORY: &str = r#"if [ ! -e "$1" ]; then
-    echo "backups need the directory $1: mount it, or create it with \`sudo install -d -m 700 -o $(id -un) -g $(id -gn) $1\`"
+    echo "backups need the directory $1: mount a shared one, or keep only the backups of this host there: create it with \`sudo install -d -m 700 -o $(id -un) -g $(id -gn) $1\`"
 elif [ ! -w "$1/." ]; then
     echo "$(id -un) cannot write backups to $1: if the directory is only for these backups, run \`sudo chown $(id -un): $1\`. On a shared file system, that user needs the same ID on all hosts"
 fi"#;
