@@ -37,7 +37,7 @@ runs:
           --env CACHEWRIGHT_NO_SKIPS --env PROPTEST_RNG_SEED \
           --volume "$PWD:$PWD" --volume /tmp:/tmp --volume /var/run/docker.sock:/var/run/docker.sock \
           --volume /usr/bin/docker:/usr/local/bin/docker:ro --volume ~/cargo-registry:/usr/local/cargo/registry \
-          rust:1.95-bookworm bash -ec '
+          rust:1.100-bookworm bash -ec '
             docker version
             apt-get update
             apt-get install --yes --no-install-recommends iproute2 openssh-client python3-venv

@@ -1,6 +1,9 @@
 //! Maps a key to its cluster slot.
 
 use cachewright_model::SLOT_COUNT;
+use crc::{CRC_16_XMODEM, Crc};
+
+static CRC: Crc<u16> = Crc::<u16>::new(&CRC_16_XMODEM);
 
 /// The slot of a key in a cluster. If it has text between its first `{` and the next `}`, only that counts.
 pub fn key_slot(key: &[u8]) -> u16 {
@@ -9,7 +12,7 @@ pub fn key_slot(key: &[u8]) -> u16 {
         Some(length @ 1..) => &after_brace[..length],
         _ => key,
     };
-    crc16::State::<crc16::XMODEM>::calculate(hashed) % SLOT_COUNT
+    CRC.checksum(hashed) % SLOT_COUNT
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use cachewright_model::Secret;
 use pkcs8::der::{Any, Decode};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_name};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::sign::SingleCertAndKey;
@@ -84,9 +84,8 @@ pub struct TlsClient {
     default_name: Option<String>,
 }
 
-#[expect(deprecated, reason = "the alternative, aws-lc, takes minutes to build")]
 pub fn crypto_provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
+    Arc::new(aws_lc_rs::default_provider())
 }
 
 impl TlsClient {

@@ -1,7 +1,7 @@
 //! SHA-256, for the checksums of files and the hashes of passwords.
 
-// `ring` is twice as fast as `sha2` on processors without SHA instructions.
-use ring::digest::{SHA256, digest};
+// AWS-LC has assembly for processors without SHA instructions, which `sha2` lacks.
+use aws_lc_rs::digest::{SHA256, digest};
 
 /// The SHA-256 of bytes, in 64 lower-case hexadecimal digits.
 pub fn sha256_hex(bytes: &[u8]) -> String {

@@ -261,7 +261,7 @@ fn describe<'d>(
     use CertificateProblem::{InvalidChain, UnknownAuthority, Unsupported};
     let algorithms = crypto_provider().signature_verification_algorithms.all;
     match error {
-        // ring reports a key of the wrong size like a bad signature.
+        // AWS-LC reports a key of the wrong size like a bad signature.
         webpki::Error::InvalidSignatureForPublicKey if issuers.any(has_unsupported_rsa_size) => {
             Unsupported(UNSUPPORTED_ALGORITHM.to_owned())
         }

@@ -34,7 +34,7 @@ const EXPIRY_NOTICE: Duration = Duration::days(14);
 /// A short-lived certificate is only reported in the last of this many parts of its life. cert-manager and ACME clients
 /// renew it when a third is left, so a quarter means that a renewal has failed.
 const LIFETIME_PARTS: i32 = 4;
-/// The sizes of RSA keys whose signatures ring verifies.
+/// The sizes of RSA keys whose signatures AWS-LC verifies.
 const RSA_BITS: RangeInclusive<usize> = 2048..=8192;
 pub(crate) const UNSUPPORTED_ALGORITHM: &str = "a key or signature in its chain. Use RSA with 2048 to 8192 bits, ECDSA \
      with P-256 or P-384, or Ed25519, and sign with SHA-256 or SHA-384, without RSA-PSS";
