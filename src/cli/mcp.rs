@@ -210,14 +210,13 @@ impl ServerHandler for McpServer {
             .with_server_info(Implementation::new("cachewright", env!("CARGO_PKG_VERSION")))
     }
 
-    async fn list_tools(
+    fn list_tools(
         &self,
         _: Option<PaginatedRequestParams>,
         _: RequestContext<RoleServer>,
-    ) -> Result<ListToolsResult, ErrorData> {
-        Ok(ListToolsResult::with_all_items(
-            self.0.by_name.iter().map(|(name, tool)| tool.describe(name)).collect(),
-        ))
+    ) -> impl Future<Output = Result<ListToolsResult, ErrorData>> {
+        let tools = self.0.by_name.iter().map(|(name, tool)| tool.describe(name)).collect();
+        std::future::ready(Ok(ListToolsResult::with_all_items(tools)))
     }
 
     async fn call_tool(

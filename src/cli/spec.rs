@@ -130,7 +130,7 @@ impl LoadedSpec {
         version_notes.dedup_by_key(|note| (note.found, note.wanted));
         for note in version_notes {
             let wanted = note.wanted;
-            let found = note.found.map(|found| found.to_string()).unwrap_or_default();
+            let found = note.found.map_or_default(|found| found.to_string());
             output.eprint(format!(
                 "warning: {wanted} is not installed on this machine, so {found} runs instead; to use {wanted}, {}\n",
                 note.advice()

@@ -248,7 +248,7 @@ fn a_workload_is_only_replaced_if_it_leaves_its_volumes() {
         (RELEASE, ", namespace: app", "", false),
     ] {
         let comment = comment_between("app.yaml", old, &old.replace(from, to));
-        assert!(!comment.is_empty());
+        assert_ne!(comment, "");
         assert_eq!(comment.contains("data-loss"), loses_data, "{comment}");
     }
 }

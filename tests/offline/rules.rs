@@ -131,7 +131,7 @@ fn no_decision_depends_on_which_rule_it_is() {
 fn no_rule_asks_whether_there_is_a_spec() {
     let mut files = production_code();
     files.retain(|(path, _)| path.starts_with("crates/compiler/lint/src/rules/"));
-    assert!(!files.is_empty());
+    assert_ne!(files.len(), 0);
     files.retain(|(_, code)| {
         // `peers.links` and `peers.clusters` would be signs of a rule with one function for each kind of input.
         ["Fact::Spec", "Syntax::Spec", "Audience", "peers.links(", "peers.clusters("]

@@ -41,7 +41,7 @@ fn the_examples_render_as_shown() {
         {
             let mut command = cachewright();
             let run = command.args(args).current_dir(dir.path()).output().unwrap();
-            let printed = String::from_utf8_lossy(&[run.stdout, run.stderr].concat()).into_owned();
+            let printed = String::from_utf8_lossy_owned([run.stdout, run.stderr].concat());
             assert!(run.status.success(), "{title}: {printed}");
         }
         for (path, text) in expected {

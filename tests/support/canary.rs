@@ -100,11 +100,11 @@ fn base64(part: &[u8]) -> [String; 3] {
     [0, 1, 2].map(|bytes_before| {
         // The number of bits of the first byte that belong to the digit of the byte before it.
         let skip = (6 - bytes_before * 8 % 6) % 6;
-        bits[skip..].chunks_exact(6).map(base64_digit).collect()
+        bits[skip..].as_chunks().0.iter().copied().map(base64_digit).collect()
     })
 }
 
-fn base64_digit(six_bits: &[bool]) -> char {
+fn base64_digit(six_bits: [bool; 6]) -> char {
     const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let value = six_bits.iter().fold(0usize, |value, bit| value << 1 | usize::from(*bit));
     char::from(DIGITS[value])

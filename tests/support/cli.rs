@@ -98,5 +98,5 @@ pub(crate) fn transcript(dir: &Path, args: &[&str]) -> String {
 
 /// Standard output followed by standard error.
 pub(crate) fn stdout_and_stderr(output: &Output) -> String {
-    String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
+    String::from_utf8_lossy_owned([&output.stdout[..], &output.stderr].concat())
 }

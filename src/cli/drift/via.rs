@@ -50,7 +50,7 @@ pub(super) fn address_overrides(
         let declared = declared.to_string();
         if !known.contains(&declared) {
             let similar = closest_match(&declared, known.iter().map(String::as_str));
-            let hint = similar.map_or_else(String::new, |similar| format!("; did you mean `{similar}`?"));
+            let hint = similar.map_or_default(|similar| format!("; did you mean `{similar}`?"));
             errors.push(format!("{location}: no node of the spec has the address `{declared}`{hint}"));
         } else if addresses.insert(declared.clone(), actual).is_some() {
             errors.push(format!("{location}: `{declared}` is already mapped to another address"));

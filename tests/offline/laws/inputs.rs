@@ -53,7 +53,7 @@ impl Input {
     }
 
     pub(super) fn text(&self) -> String {
-        String::from_utf8_lossy(&fs::read(&self.path).unwrap()).into_owned()
+        String::from_utf8_lossy_owned(fs::read(&self.path).unwrap())
     }
 
     pub(super) fn file_name(&self) -> &str {

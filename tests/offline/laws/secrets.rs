@@ -161,10 +161,10 @@ fn a_password_in_any_string_of_a_spec_is_not_shown() {
         let quotes: Vec<usize> = text.match_indices('"').map(|(index, _)| index).collect();
         let mut leaks = Vec::new();
         // Each pair of quotes encloses one string, whose content is replaced.
-        for (number, pair) in quotes.chunks_exact(2).enumerate() {
+        for (number, &[open, close]) in quotes.as_chunks().0.iter().enumerate() {
             // A password is recognized by what comes before it: a directive, or the `>` of an ACL rule.
             let prefix = ["requirepass ", "on >"][number % 2];
-            let spec = format!("{}{prefix}{}{}", &text[..=pair[0]], CANARY.marker(), &text[pair[1]..]);
+            let spec = format!("{}{prefix}{}{}", &text[..=open], CANARY.marker(), &text[close..]);
             let output = findings(&compile_example(&spec, &[]));
             if find_leak(output.as_bytes(), &[CANARY]).is_some() {
                 leaks.push(output);

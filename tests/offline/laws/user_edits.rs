@@ -188,7 +188,7 @@ fn an_edit_of_requirepass_is_the_same_everywhere() {
         for platform in PLATFORMS.into_iter().filter(|platform| *platform != "redis-cloud" || new.is_some()) {
             // `config` is the last table.
             let [old, new] = [old, new].map(|name| {
-                let line = name.map_or(String::new(), |name| format!("requirepass.env = \"{name}\"\n"));
+                let line = name.map_or_default(|name| format!("requirepass.env = \"{name}\"\n"));
                 fleet.spec(platform).unwrap() + &line
             });
             assert_eq!(changes_of_specs([&old, &new]), expected, "{old}\n{new}");

@@ -4,6 +4,7 @@
 //! redis.conf of each one, such as `s/a-6379/redis.conf`. `fresh_render` gives what a spec renders into an empty
 //! directory.
 
+use std::assert_matches;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
@@ -171,7 +172,7 @@ fn checking_during_a_run_never_fails() {
         let mut child = start(&workspace, &specs[(round + 1) % 2]);
         let run =
             capture(cachewright().args(["render", "--check", "-o"]).arg(workspace.out_dir()).arg(&specs[0]));
-        assert!(matches!(run.code, Some(0 | 1)), "{run:?}");
+        assert_matches!(run.code, Some(0 | 1));
         assert!(child.wait().unwrap().success());
     }
 }

@@ -91,7 +91,7 @@ fn assert_large_reply_survives(site: &mut Site, user: &str, change: impl FnOnce(
         worker.recv_response()
     });
     change(site);
-    assert!(reader.join().unwrap().unwrap() == redis::Value::BulkString(item));
+    assert!(reader.join().unwrap().unwrap() == redis::Value::BulkString(item), "the reader got another item");
 }
 
 #[test]

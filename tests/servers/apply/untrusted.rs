@@ -347,7 +347,7 @@ fn long_run_hosts_get_no_secret_from_plan_and_no_connection_without_trust_as_roo
     }
 
     // The checks got placeholders for the secrets, and the probe never ran as root.
-    let sent = String::from_utf8_lossy(&std::fs::read(sent).unwrap()).into_owned();
+    let sent = String::from_utf8_lossy_owned(std::fs::read(sent).unwrap());
     assert!(sent.contains("ADMIN_1=placeholder") && !sent.contains("password-of-"));
     assert_eq!(new.run("sort -u /tmp/ran"), "nobody\nops");
 

@@ -275,7 +275,7 @@ fn gate_every_type_arrives_equal_or_is_refused_before_any_change() {
                 } else {
                     let before = contents(target);
                     expect_restore(target, &["--accept=data-loss", "--from", &file], 1, feature.reason);
-                    assert!(contents(target) == before);
+                    assert!(contents(target) == before, "the keys have changed");
                 }
             }
         }

@@ -1,5 +1,6 @@
 //! Clusters: roles can change within a shard, but slots must not move, and nodes must not be added or removed.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use cachewright_change::Action;
@@ -182,7 +183,7 @@ fn moved_slots_are_drift_but_failovers_are_not() {
 
         fail_over_one_shard(&instances, server);
         let found = differences(&fleet, &DriftOptions::default());
-        assert!(matches!(&found[..], [only] if only.contains("expected role")), "{server}: {found:?}");
+        assert_matches!(&found[..], [only] if only.contains("expected role"), "{server}: {found:?}");
 
         // A slot is reported as drift both during its migration and after it.
         let slot = 100_u16;

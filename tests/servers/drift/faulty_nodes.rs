@@ -1,6 +1,7 @@
 //! Nodes that hang, close the connection, send garbage or cannot respond. Each is reported as an error for that node,
 //! without affecting the others.
 
+use std::assert_matches;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::time::Duration;
@@ -77,7 +78,7 @@ fn wait_for_close(stream: &mut TcpStream) {
 #[test]
 fn errors_are_distinguished() {
     let unused = Port::reserve();
-    assert!(matches!(observe_error(unused.number()), Error::NoConnection(_)));
+    assert_matches!(observe_error(unused.number()), Error::NoConnection(_));
 
     assert_eq!(error_with_timeouts(silent_server(), SHORT_TIMEOUTS), Error::Timeout);
 
@@ -87,20 +88,20 @@ fn errors_are_distinguished() {
             std::thread::sleep(Duration::from_millis(50));
         }
     });
-    assert!(matches!(
+    assert_matches!(
         error_with_timeouts(slow_sender, SHORT_TIMEOUTS),
         Error::Timeout | Error::UnknownServer(_)
-    ));
+    );
 
     let closing = fake_server(|stream| drop(stream.shutdown(Shutdown::Both)));
-    assert!(matches!(observe_error(closing), Error::ConnectionLost(_)), "{:?}", observe_error(closing));
+    assert_matches!(observe_error(closing), Error::ConnectionLost(_), "{:?}", observe_error(closing));
 
     // The connection closes in the middle of a reply.
     let halfway = fake_server(|mut stream| {
         read_request(&mut stream);
         let _ = stream.write_all(b"$1000\r\nredis_version:7.0.15\r\n");
     });
-    assert!(matches!(observe_error(halfway), Error::ConnectionLost(_)), "{:?}", observe_error(halfway));
+    assert_matches!(observe_error(halfway), Error::ConnectionLost(_), "{:?}", observe_error(halfway));
 
     let web = fake_server(|mut stream| {
         read_request(&mut stream);
@@ -111,7 +112,7 @@ fn errors_are_distinguished() {
 
     // A server at `maxclients` sends this error on connect, and closes the connection.
     let full = fake_server(|mut stream| drop(stream.write_all(b"-ERR max number of clients reached\r\n")));
-    assert!(matches!(observe_error(full), Error::ConnectionRejected(_)), "{:?}", observe_error(full));
+    assert_matches!(observe_error(full), Error::ConnectionRejected(_), "{:?}", observe_error(full));
 
     // A reply that would fill the client's memory.
     let endless = fake_server(|mut stream| {
@@ -154,7 +155,7 @@ fn errors_of_real_servers() {
         assert_eq!(observe_error(locked.port()), Error::NoAuth, "{server}");
         let wrong = connect_options_with_password(locked.port(), "wrong");
         let reported = observe(&wrong, LONG_TIMEOUTS).map(|state| state.identity);
-        assert!(matches!(reported, Err(Error::WrongPass(_))), "{server}: {reported:?}");
+        assert_matches!(reported, Err(Error::WrongPass(_)), "{server}: {reported:?}");
         let right = connect_options_with_password(locked.port(), "right");
         assert!(observe(&right, LONG_TIMEOUTS).is_ok(), "{server}");
 

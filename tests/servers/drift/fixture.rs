@@ -98,7 +98,7 @@ pub(crate) fn differences(fleet: &LocalFleet, options: &DriftOptions) -> Vec<Str
         match outcome {
             Ok(changes) => {
                 for change in changes.iter().filter(|change| !is_never_shown(change)) {
-                    let note = change.note.as_deref().map(|note| format!(" [{note}]")).unwrap_or_default();
+                    let note = change.note.as_deref().map_or_default(|note| format!(" [{note}]"));
                     lines.push(describe(&node, change) + &note);
                 }
             }

@@ -23,7 +23,7 @@ const OBSERVER: &str = "observer = { user = \"cachewright\", password = { env = 
 fn observer_permissions(users: &[cachewright_model::User]) -> Vec<String> {
     let observer = users.iter().find(|user| user.name.value == "cachewright").unwrap();
     let rules = observer.rules.iter().filter_map(|rule| write_rule(&rule.value).ok());
-    let rules = rules.map(|rule| String::from_utf8_lossy(&rule).into_owned());
+    let rules = rules.map(String::from_utf8_lossy_owned);
     rules.filter(|rule| rule.starts_with('+')).collect()
 }
 

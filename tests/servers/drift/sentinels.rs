@@ -97,7 +97,7 @@ impl Fixture {
     /// Runs all suggested commands.
     fn run_suggested_fixes(&self) {
         let lines = fixes::suggested(&self.fleet, &["--user", ADMIN]);
-        assert!(!lines.is_empty());
+        assert_ne!(lines.len(), 0);
         fixes::run(self.sentinels[0].server(), &lines.join("\n"));
     }
 

@@ -39,7 +39,7 @@ fn shell(dir: &Path, script: &str) -> String {
     command.env("BINARY", BINARY).env("COMPOSE", tool_path("compose/bin/docker-compose"));
     let output = command.output().unwrap();
     assert!(output.status.success(), "{script}\n{}", stdout_and_stderr(&output));
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    String::from_utf8_lossy_owned(output.stdout)
 }
 
 /// `sessions` has a volume and an alias. `jobs` has a replica.

@@ -155,7 +155,7 @@ impl Testbed {
             .env("CACHEWRIGHT_SECRETS", self.secrets_file());
         // Its unit has the path of the server binary, and the client is in the same directory.
         let output = command.env("CACHE_CLI", self.server.client.as_ref().unwrap()).output().unwrap();
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let printed = String::from_utf8_lossy_owned(output.stderr);
         assert!(output.status.success(), "{}: {printed}", self.server);
         printed
     }

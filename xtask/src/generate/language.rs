@@ -145,7 +145,7 @@ impl Outline {
 fn heading(record: &Record) -> String {
     let name = bare_name(record);
     let mut letters = name.chars();
-    letters.next().map_or(String::new(), |first| format!("{}{}", first.to_uppercase(), letters.as_str()))
+    letters.next().map_or_default(|first| format!("{}{}", first.to_uppercase(), letters.as_str()))
 }
 
 /// A record's name without its article.

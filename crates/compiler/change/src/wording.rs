@@ -66,7 +66,7 @@ fn value_text(value: &Value, difference: &SettingDifference, config: &ServerConf
         }
         // As servers print them, abbreviated with `A`.
         (Value::Events(_), Some(directive)) => {
-            String::from_utf8_lossy(&value.to_config_get(directive, config.target.versions.last)).into_owned()
+            String::from_utf8_lossy_owned(value.to_config_get(directive, config.target.versions.last))
         }
         _ => value.to_string(),
     }

@@ -209,7 +209,7 @@ impl MappedText {
 
     /// Appends generated punctuation, such as a separator. It is located at the end of the previous part.
     pub fn push_str(&mut self, text: &str) {
-        let last = self.segments.last().map(|segment| segment.origin).unwrap_or_default();
+        let last = self.segments.last().map_or_default(|segment| segment.origin);
         self.push(&Self::derived(text, Span { start: last.end, ..last }));
     }
 

@@ -141,9 +141,7 @@ impl Source {
             return self.text.len()..self.text.len();
         };
         let with_break = self.text.get(start..start_of(line).unwrap_or(self.text.len())).unwrap_or("");
-        let content = with_break
-            .strip_suffix('\n')
-            .map_or(with_break, |content| content.strip_suffix('\r').unwrap_or(content));
+        let content = with_break.strip_suffix('\n').map_or(with_break, |content| content.trim_suffix('\r'));
         start..start + content.len()
     }
 }

@@ -53,7 +53,7 @@ fn check(
         nodes.map(|node| (node.id().to_string(), Place::new(model, &node, access))).collect()
     };
     let servers = places(deployment);
-    let sentinels = model.sentinels_of(deployment).map(places).unwrap_or_default();
+    let sentinels = model.sentinels_of(deployment).map_or_default(places);
     let subject = Subject::Runtime("survives");
     if servers.values().chain(sentinels.values()).any(|place| place.failure_domain(kind).is_none()) {
         let change = Change::unreadable(subject, format!("the {} of some nodes is unknown", kind.name()));

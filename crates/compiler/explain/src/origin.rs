@@ -54,9 +54,7 @@ impl OriginReport<'_> {
 
     fn paragraph(&self, Explanation { key, source }: &Explanation<'_>) -> String {
         let key = name(key);
-        let value = value(source, self.sources)
-            .map(|value| format!(" = {}", quote_empty(&value)))
-            .unwrap_or_default();
+        let value = value(source, self.sources).map_or_default(|value| format!(" = {}", quote_empty(&value)));
         format!("{key}{value}  ({})\n  {}\n", self.node.name(), self.details(source).join("\n  "))
     }
 
@@ -185,7 +183,7 @@ pub fn setting_error(name: &str, error: &NoSuchSetting) -> String {
     let noun = |engine| if engine == Engine::Memcached { "option" } else { "directive" };
     match *error {
         NoSuchSetting::Unknown { engine, similar } => {
-            let hint = similar.map(|similar| format!("; did you mean `{similar}`?")).unwrap_or_default();
+            let hint = similar.map_or_default(|similar| format!("; did you mean `{similar}`?"));
             format!("{} has no {} `{name}`{hint}", engine.title(), noun(engine))
         }
         NoSuchSetting::NotInVersion { engine, versions } => {

@@ -88,6 +88,8 @@ pub(super) fn input_root(input: &Path, current_dir: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn resolve_with_links(path: &str) -> Result<PathBuf, FileError> {
@@ -105,6 +107,6 @@ mod tests {
 
     #[test]
     fn symlink_loops_are_errors() {
-        assert!(matches!(resolve_with_links("/repo/loop/a"), Err(FileError::SymlinkLoop)));
+        assert_matches!(resolve_with_links("/repo/loop/a"), Err(FileError::SymlinkLoop));
     }
 }

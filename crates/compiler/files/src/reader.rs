@@ -240,7 +240,7 @@ impl ConfinedReader {
     /// Fails for files outside the inputs' repositories: `--allow-path` only grants reading.
     pub(super) fn check_writable(&self, real_path: &Path) -> Result<(), FileError> {
         let is_inside = self.roots.iter().any(|root| real_path.starts_with(root));
-        if is_inside { Ok(()) } else { Err(FileError::OutsideRoots(self.roots.clone())) }
+        is_inside.ok_or_else(|| FileError::OutsideRoots(self.roots.clone()))
     }
 
     /// Reads a file as text. Unless the user chose it, `check_content` must accept its real path and text.
@@ -293,7 +293,7 @@ impl ConfinedReader {
             Some(parent) if root.is_file() => parent,
             _ => root.as_path(),
         };
-        let relative = Path::new(".").join(real_path.strip_prefix(dir).unwrap_or(real_path));
+        let relative = Path::new(".").join(real_path.trim_prefix(dir));
         Ok((Dir::open_ambient_dir(dir, cap_std::ambient_authority())?, relative))
     }
 }

@@ -198,7 +198,7 @@ fn shallow_clone_help(revision: &str, root: &Path) -> Option<String> {
     }
     // `origin/main~2` has the name `origin/main`, the branch `main`, and the ancestor suffix `~2`.
     let (name, ancestor) = revision.split_at(revision.find(['~', '^']).unwrap_or(revision.len()));
-    let branch = name.strip_prefix("origin/").unwrap_or(name);
+    let branch = name.trim_prefix("origin/");
     // Only such a name is safe in a command that the user pastes.
     let is_plain = branch.starts_with(|c: char| c.is_ascii_alphanumeric())
         && branch.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.".contains(c));

@@ -160,7 +160,7 @@ impl EntryFilter {
     fn should_visit(&self, entry: &DirEntry) -> bool {
         let path = entry.path();
         let is_dir = entry.file_type().is_some_and(|kind| kind.is_dir());
-        let relative = path.strip_prefix(&self.root).unwrap_or(path);
+        let relative = path.trim_prefix(&self.root);
         let is_wanted = if is_dir { !is_skipped_dir(entry.file_name()) } else { (self.is_candidate)(path) };
         if !is_wanted || self.excludes.matches(path, is_dir) || self.excludes.matches(relative, is_dir) {
             return false;

@@ -81,9 +81,7 @@ pub(super) fn format_acl_rule(rule: &AclRule) -> String {
         AclRule::AddHash(_) | AclRule::RemoveHash(_) => "a password's hash".to_owned(),
         // Print `~*`, which is better known than its alias `allkeys`.
         AclRule::AllKeys => "~*".to_owned(),
-        other => {
-            write_rule(other).map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default()
-        }
+        other => write_rule(other).map_or_default(String::from_utf8_lossy_owned),
     }
 }
 

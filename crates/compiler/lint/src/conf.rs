@@ -308,7 +308,7 @@ enum ReadingPass {
 }
 
 fn reading_pass(line: &ConfDirective, target: &Target) -> ReadingPass {
-    let name = line.args.first().map(lowercase).unwrap_or_default();
+    let name = line.args.first().map_or_default(lowercase);
     if name == MONITOR {
         return ReadingPass::Monitor;
     }
@@ -403,6 +403,8 @@ fn effective_settings(doc: &ConfDoc, target: &Target) -> FileSettings {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use cachewright_servers::catalog::{Build, Engine, Modules};
 
     use super::*;
@@ -436,14 +438,14 @@ mod tests {
             Some((2, LineError::UnknownDirective(UnknownDirectiveOutcome::Fatal)))
         );
         assert_eq!(server("port \"1\n"), Some((1, LineError::Syntax(SyntaxErrorKind::UnclosedQuote))));
-        assert!(matches!(
+        assert_matches!(
             server("port 1 2\n"),
             Some((1, LineError::InvalidValue(ValueError::WrongArity { .. })))
-        ));
-        assert!(matches!(
+        );
+        assert_matches!(
             server("sentinel myid x\n"),
             Some((1, LineError::InvalidValue(ValueError::SentinelOnly)))
-        ));
+        );
     }
 
     #[test]
@@ -453,7 +455,7 @@ mod tests {
             server("user app on nope\n"),
             Some((1, LineError::UserSyntax(SyntaxErrorKind::AclUnknownRule)))
         );
-        assert!(matches!(server("user app +nope\n"), Some((1, LineError::InvalidAclRule(_)))));
+        assert_matches!(server("user app +nope\n"), Some((1, LineError::InvalidAclRule(_))));
         assert_eq!(server("rename-command CONFIG \"\"\nrename-command KEYS config\n"), None);
         assert_eq!(
             server("rename-command NOPE x\n"),

@@ -72,7 +72,7 @@ fn example_block(rule: &Rule) -> &'static str {
 fn last_code_block(rule: &Rule, language: &str) -> &'static str {
     let start = format!("\n```{language}\n");
     let block = rule.page.rsplit_once(&start).and_then(|(_, rest)| rest.split_once("```\n"));
-    block.map(|(block, _)| block).unwrap_or_default()
+    block.map_or_default(|(block, _)| block)
 }
 
 /// Applies a diff without line numbers. Each line that it keeps (` `) or removes (`-`) is searched for after the

@@ -49,7 +49,7 @@ impl Threshold {
             };
             for (span, nodes) in group_by_span(servers, violation) {
                 let first = nodes[0];
-                let value = first.value(self.setting).map(ToString::to_string).unwrap_or_default();
+                let value = first.value(self.setting).map_or_default(ToString::to_string);
                 // Some settings have a different name in older versions.
                 let name = servers.lookup_directive(self.setting).map_or(self.setting, |(_, name)| name);
                 let mut diagnostic =

@@ -141,10 +141,7 @@ pub fn ask_each(
         return Ok(Vec::new());
     }
     let replies = client.pipeline(keys.iter().map(|key| command_for_key(words, key)))?;
-    Ok(replies
-        .into_iter()
-        .map(|reply| String::from_utf8_lossy(&flatten(reply).concat()).into_owned())
-        .collect())
+    Ok(replies.into_iter().map(|reply| String::from_utf8_lossy_owned(flatten(reply).concat())).collect())
 }
 
 fn command_for_key(words: &[&str], key: &[u8]) -> Command {

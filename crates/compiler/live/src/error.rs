@@ -82,7 +82,7 @@ pub enum ServiceError {
 }
 
 fn describe_direct(reason: Option<&str>) -> String {
-    reason.map_or_else(String::new, |reason| format!(". A direct connection failed too: {reason}"))
+    reason.map_or_default(|reason| format!(". A direct connection failed too: {reason}"))
 }
 
 fn describe_names(names: &[String]) -> String {
@@ -158,7 +158,7 @@ impl Error {
 
     /// A message suffix that points to the error's `explain` page; empty if it has none.
     pub fn explain_hint(&self) -> String {
-        self.code().map(errors::explain_hint).unwrap_or_default()
+        self.code().map_or_default(errors::explain_hint)
     }
 }
 

@@ -115,7 +115,7 @@ impl Kubectl {
         self.pods.get_or_init(|| {
             let list: Option<List> =
                 self.get(&["pods", "--selector=app.kubernetes.io/managed-by=cachewright"]);
-            list.map_or_else(Vec::new, |list| list.items.into_iter().filter_map(Object::into_pod).collect())
+            list.map_or_default(|list| list.items.into_iter().filter_map(Object::into_pod).collect())
         })
     }
 

@@ -213,7 +213,7 @@ impl FromStr for Address {
             Some(_) => return Err(ParseAddressError),
         };
         let (host, port) = rest.trim_end_matches('/').rsplit_once(':').ok_or(ParseAddressError)?;
-        let host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        let host = match host.strip_circumfix('[', ']') {
             Some(ipv6) => ipv6,
             None if host.contains([':', '[', ']', '/', '@']) => return Err(ParseAddressError),
             None => host,

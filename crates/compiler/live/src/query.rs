@@ -113,7 +113,7 @@ impl Replies {
     }
 
     pub(super) fn next_text(&mut self) -> Result<String, RequestError> {
-        self.next::<Vec<u8>>().map(|text| String::from_utf8_lossy(&text).into_owned())
+        self.next::<Vec<u8>>().map(String::from_utf8_lossy_owned)
     }
 
     /// Parses the next reply as `name:value` lines.

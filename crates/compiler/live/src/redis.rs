@@ -209,7 +209,7 @@ pub(super) fn rejection_text(error: &ErrorReply) -> String {
 fn flatten(value: Value, out: &mut Vec<String>) {
     match value {
         Value::Array(items) => items.into_iter().for_each(|item| flatten(item, out)),
-        Value::BulkString(bytes) => out.push(String::from_utf8_lossy(&bytes).into_owned()),
+        Value::BulkString(bytes) => out.push(String::from_utf8_lossy_owned(bytes)),
         Value::SimpleString(text) => out.push(text),
         Value::Okay => out.push("OK".to_owned()),
         Value::Int(number) => out.push(number.to_string()),

@@ -63,7 +63,7 @@ pub async fn observe_server(
     in_cluster: bool,
     timeouts: Timeouts,
 ) -> Result<ServerState, Error> {
-    let hidden = expected.map(hidden_directives).unwrap_or_default();
+    let hidden = expected.map_or_default(hidden_directives);
     let mut requests = vec![Request::Info, Request::AclList, Request::ConfigGetAll];
     requests.extend(hidden.iter().copied().map(Request::ConfigGet));
     if in_cluster {

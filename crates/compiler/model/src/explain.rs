@@ -156,7 +156,7 @@ impl<'m> Explainer<'m> {
         name: &str,
     ) -> Option<Vec<Explanation<'m>>> {
         let target = &sentinel_set.target;
-        let directive = sentinel::directive(target, name.strip_prefix("sentinel ").unwrap_or(name))?;
+        let directive = sentinel::directive(target, name.trim_prefix("sentinel "))?;
         let facts = directive.revisions_in(target.versions).last()?;
         let mut explanations: Vec<_> = if directive.scope == SentinelScope::Primary {
             let monitors = self.model.monitored_deployments(sentinel_set);

@@ -34,7 +34,7 @@ impl<'m> ListenAddress<'m> {
 
     /// Reads `10.0.0.1:11211`, `[::1]:11211` or `notls:127.0.0.1`.
     fn from_listen(entry: &'m str) -> Self {
-        let address = entry.strip_prefix(NO_TLS_PREFIX).unwrap_or(entry);
+        let address = entry.trim_prefix(NO_TLS_PREFIX);
         let (host, port) = match address.rsplit_once(':') {
             Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, port.parse().ok()),
             _ => (address, None),

@@ -106,7 +106,7 @@ fn member_address(model: &Model, deployment: &Deployment, node: &Node) -> String
     if let Some(namespace) = &model.namespace
         && deployment.platform().has_pods()
     {
-        host = host.strip_suffix(&format!(".{}.svc", namespace.value)).unwrap_or(host);
+        host = host.trim_suffix(&format!(".{}.svc", namespace.value));
     }
     format!("{host} {}", deployment.replication_port(node))
 }

@@ -32,5 +32,5 @@ pub(crate) fn tls_options(config: &EffectiveConfig<'_>) -> Vec<String> {
 
 /// A secret as the scripts name it: a variable, or an absolute path. Empty if there is none.
 pub(crate) fn source(secret: Option<&SecretRef>) -> String {
-    secret.map(|(SecretRef::Env(source) | SecretRef::File(source))| source.clone()).unwrap_or_default()
+    secret.map_or_default(|(SecretRef::Env(source) | SecretRef::File(source))| source.clone())
 }

@@ -98,7 +98,7 @@ fn script(
                 ("port", &deployment.first_port(node).to_string()),
                 ("meet_host", meet_host),
                 ("meet_port", &meet.port.to_string()),
-                ("meet_bus", &meet.bus_port.map(|port| port.to_string()).unwrap_or_default()),
+                ("meet_bus", &meet.bus_port.map_or_default(|port| port.to_string())),
                 ("slots", &member.slots),
                 ("primary", &member.primary),
             ],

@@ -289,7 +289,7 @@ impl TreeBuilder {
 /// Pairs alternating keys and values. Of duplicate keys, the last wins. Among the mappings that one `<<`
 /// merges, the first wins.
 fn mapping(children: &[Yaml], merges_in_order: bool) -> YamlValue {
-    let pairs = children.chunks_exact(2).filter_map(|pair| Some((pair[0].text()?, &pair[1])));
+    let pairs = children.as_chunks::<2>().0.iter().filter_map(|pair| Some((pair[0].text()?, &pair[1])));
     // The first occurrence of a key in this list wins, so it is in reverse order.
     let mut by_priority: Vec<_> = pairs.rev().collect();
     if !merges_in_order {
@@ -313,6 +313,8 @@ fn mapping(children: &[Yaml], merges_in_order: bool) -> YamlValue {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use cachewright_diagnostic::Sources;
 
     use super::*;
@@ -350,6 +352,6 @@ mod tests {
     #[test]
     fn an_alias_bomb_reaches_a_named_limit() {
         let levels: Vec<_> = (0..30).map(|n| format!("- &a{} [*a{n}, *a{n}]\n", n + 1)).collect();
-        assert!(matches!(parse(&format!("- &a0 x\n{}", levels.concat())).0, Err(YamlError::TooLarge(_))));
+        assert_matches!(parse(&format!("- &a0 x\n{}", levels.concat())).0, Err(YamlError::TooLarge(_)));
     }
 }

@@ -69,7 +69,7 @@ impl RenderError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RenderErrorKind {
     /// The file format cannot represent the value of `what`: a directive, user or option.
-    #[error("`{what}`{}: {cause}", .secret.as_ref().map_or(String::new(), |name| format!(" (the secret {name})")))]
+    #[error("`{what}`{}: {cause}", .secret.as_ref().map_or_default(|name| format!(" (the secret {name})")))]
     Unrepresentable { what: String, secret: Option<SecretRef>, cause: Unrepresentable },
     #[error("the secret {secret} ends with a carriage return; save its file with Unix line ends")]
     CarriageReturn { secret: SecretRef },

@@ -39,6 +39,8 @@ impl SecretResolver<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     struct FixedSecret(&'static str);
@@ -56,8 +58,8 @@ mod tests {
             SecretResolver(Some(source))
                 .resolve(&reference, SecretLocation::Directive("requirepass".to_owned()))
         };
-        assert!(matches!(fill(&FixedSecret("")), Err(RenderErrorKind::MissingSecret { .. })));
-        assert!(matches!(fill(&FixedSecret("x\r")), Err(RenderErrorKind::CarriageReturn { .. })));
-        assert!(matches!(fill(&FixedSecret("x")), Ok((Some(_), SecretSlot { filled: true, .. }))));
+        assert_matches!(fill(&FixedSecret("")), Err(RenderErrorKind::MissingSecret { .. }));
+        assert_matches!(fill(&FixedSecret("x\r")), Err(RenderErrorKind::CarriageReturn { .. }));
+        assert_matches!(fill(&FixedSecret("x")), Ok((Some(_), SecretSlot { filled: true, .. })));
     }
 }

@@ -170,7 +170,7 @@ pub fn passwords_in_start_vars(text: &str) -> Vec<(&str, SecretRef)> {
     let mut passwords = Vec::new();
     for line in text.lines() {
         // A list with one entry is on the line of its variable.
-        let row = line.strip_prefix("secrets='").and_then(|row| row.strip_suffix('\'')).unwrap_or(line);
+        let row = line.strip_circumfix("secrets='", '\'').unwrap_or(line);
         let (user, source) = match row.splitn(3, "  ").collect::<Vec<_>>()[..] {
             ["password", user, source] => (user, source.to_owned()),
             ["quoted" | "unescaped" | "bare", REQUIREPASS, source] => (DEFAULT_USER, source.to_owned()),
@@ -264,8 +264,7 @@ fn server_variables(
         (
             "follows",
             replicates_from
-                .map(|primary| replication_address(renderer.model, deployment, primary))
-                .unwrap_or_default(),
+                .map_or_default(|primary| replication_address(renderer.model, deployment, primary)),
         ),
         ("peers", list(peers.iter().map(|peer| replication_address(renderer.model, deployment, peer)))),
         ("peers_save", flag(any_peer_may_save)),

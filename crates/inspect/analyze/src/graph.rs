@@ -85,7 +85,7 @@ pub fn draw_without_spec(live: &[Analysis<'_>], format: GraphFormat) -> String {
         let identity = measured.last_reading.state.identity();
         let mut node = GraphNode {
             // Without a spec, there is no deployment name to show.
-            deployment: identity.map(|identity| identity.engine.to_string()).unwrap_or_default(),
+            deployment: identity.map_or_default(|identity| identity.engine.to_string()),
             port: address.port,
             column: hosts.iter().position(|host| *host == address.host).unwrap_or(0),
             ..GraphNode::default()

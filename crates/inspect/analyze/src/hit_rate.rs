@@ -168,7 +168,7 @@ fn sorted_by_idle_time(sample: &KeySample) -> Vec<&SampledKey> {
 }
 
 fn require(condition: bool, otherwise: PredictionError) -> Result<(), PredictionError> {
-    if condition { Ok(()) } else { Err(otherwise) }
+    condition.ok_or(otherwise)
 }
 
 /// A full LRU cache that is filled after each miss.

@@ -151,7 +151,7 @@ fn with_constants(pattern: &str, tally: &Tally) -> String {
 
 /// Splits `user:` into `user` and `:`. The last part of a key has an empty separator.
 fn split_separator(part: &str) -> (&str, &str) {
-    part.split_at(part.strip_suffix(SEPARATORS).unwrap_or(part).len())
+    part.split_at(part.trim_suffix(SEPARATORS).len())
 }
 
 /// The text before the first word that looks like an ID, if there is such a word.

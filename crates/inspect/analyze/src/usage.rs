@@ -105,7 +105,7 @@ impl Tally {
 
     /// The most common type.
     pub(crate) fn main_type(&self) -> KeyType {
-        self.types.iter().max_by(|a, b| a.1.total_cmp(b.1)).map(|(key_type, _)| *key_type).unwrap_or_default()
+        self.types.iter().max_by(|a, b| a.1.total_cmp(b.1)).map_or_default(|(key_type, _)| *key_type)
     }
 }
 

@@ -331,8 +331,7 @@ pub fn compare_with_peers<'m>(running: &'m Fleet, discovery: &Discovery) -> Comp
                 .unwrap_or(&nodes[0]);
             let label = NodeLabel { set: name.clone(), reference: address.clone() };
             comparison.add(server, *node, label, |config| {
-                let mut changes =
-                    reference.map(|reference| changes_from_peer(server, reference)).unwrap_or_default();
+                let mut changes = reference.map_or_default(|reference| changes_from_peer(server, reference));
                 changes.extend(
                     config.hidden_reason().map(|reason| Change::unreadable(Subject::AllSettings, reason)),
                 );

@@ -215,8 +215,7 @@ fn generate(
     // The comparison starts from the text, so that it also catches mistakes in the formatting.
     let body = format::to_toml(&draft.root);
     let compiled = compile(Path::new("spec.toml"), &MemoryFiles::new(&[("spec.toml", &body)]), today);
-    let nodes =
-        compiled.model.as_ref().map(|model| rendered_nodes(model, &draft, &secrets)).unwrap_or_default();
+    let nodes = compiled.model.as_ref().map_or_default(|model| rendered_nodes(model, &draft, &secrets));
     let lines = verify::compare(&mut instances, &resolver, &nodes, sources);
     for (index, instance) in instances.iter().enumerate() {
         notes.extend(notes::about_server(instance, &instances, &resolver, nodes.get(&index), sources));

@@ -63,7 +63,7 @@ impl RepositoryFiles for ServerConfigReader<'_> {
                 "{error}; if this file is safe to print, pass `--allow-path FILE`"
             )),
             _ => {
-                let help = self.reader.access_help(path).map(|help| format!("; {help}")).unwrap_or_default();
+                let help = self.reader.access_help(path).map_or_default(|help| format!("; {help}"));
                 ReadError::Unavailable(format!("{error}{help}"))
             }
         })?;
@@ -110,7 +110,7 @@ fn expect_kind(kind: FileKind, real_path: &Path, text: &str) -> Result<(), FileE
 
 /// Accepts redis.conf, sentinel.conf, ACL files, and memcached's options or sysconfig file.
 fn expect_server_config(text: &str) -> Result<(), FileError> {
-    if is_server_config(text) { Ok(()) } else { Err(FileError::UnexpectedContent("server configuration")) }
+    is_server_config(text).ok_or(FileError::UnexpectedContent("server configuration"))
 }
 
 /// Accepts shell scripts, but not files that only set variables, because that is how credentials are passed to one.
@@ -153,7 +153,7 @@ fn expect_manifest(real_path: &Path, text: &str) -> Result<(), FileError> {
 /// Accepts any YAML file. Diagnostics only point at the keys that a chart reads, and a syntax error is not quoted.
 fn expect_values(real_path: &Path) -> Result<(), FileError> {
     let is_yaml = matches!(extension(real_path), "yaml" | "yml" | "gotmpl");
-    if is_yaml { Ok(()) } else { Err(FileError::UnexpectedContent("the values of a chart")) }
+    is_yaml.ok_or(FileError::UnexpectedContent("the values of a chart"))
 }
 
 #[cfg(test)]

@@ -48,7 +48,7 @@ pub enum InputError {
     #[error(
         "no Redis, Valkey or memcached server found in {}{}",
         .paths.iter().map(|path| path.to_string_lossy()).collect::<Vec<_>>().join(", "),
-        .title.as_ref().map(|title| format!(": {title}")).unwrap_or_default()
+        .title.as_ref().map_or_default(|title| format!(": {title}"))
     )]
     NoServers { paths: Vec<PathBuf>, title: Option<String> },
 }

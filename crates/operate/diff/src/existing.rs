@@ -1010,7 +1010,7 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
             for (name, change) in
                 diff.deployments.iter().map(|(name, change)| (name.clone(), change)).chain(of_nodes)
             {
-                let risk = change.risk().map_or(String::new(), |risk| format!(", {risk}"));
+                let risk = change.risk().map_or_default(|risk| format!(", {risk}"));
                 writeln!(out, "  {name}: {}{risk}", change.subject).unwrap();
             }
         }

@@ -36,7 +36,7 @@ pub enum Status {
 #[derive(thiserror::Error, Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
     /// The new revision has errors. Holds the title of the first one, if known.
-    #[error("it has errors{}; run `cachewright check`", .0.as_ref().map_or(String::new(), |title| format!(" ({title})")))]
+    #[error("it has errors{}; run `cachewright check`", .0.as_ref().map_or_default(|title| format!(" ({title})")))]
     Invalid(Option<String>),
     #[error("it had errors in the base revision")]
     WasInvalid,

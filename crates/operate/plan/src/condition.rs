@@ -100,7 +100,7 @@ impl Problem {
 type Outcome = Result<(), Unmet>;
 
 fn ensure(holds: bool, node: &str, problem: Problem) -> Outcome {
-    if holds { Ok(()) } else { Err(Unmet { node: node.to_owned(), problem }) }
+    holds.ok_or_else(|| Unmet { node: node.to_owned(), problem })
 }
 
 impl Group {

@@ -356,7 +356,7 @@ impl Member {
     }
 
     pub(super) fn own_slots(&self) -> Slots {
-        self.cluster.as_ref().map(|cluster| cluster.slots.clone()).unwrap_or_default()
+        self.cluster.as_ref().map_or_default(|cluster| cluster.slots.clone())
     }
 
     pub(super) fn has_slots(&self) -> bool {

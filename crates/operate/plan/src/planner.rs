@@ -177,7 +177,7 @@ impl<'g> Planner<'g> {
     /// Ends the plan with a wait for `conditions`. Does nothing if `nodes` is empty.
     pub(crate) fn wait(&mut self, nodes: Vec<String>, conditions: &[Condition]) -> Result<(), Unpredictable> {
         let step = self.add(nodes, Operation::Wait).until(conditions);
-        if step.nodes.is_empty() { Ok(()) } else { Err(Unpredictable) }
+        step.nodes.is_empty().ok_or(Unpredictable)
     }
 
     /// Notes a wait that can only end once stopped replicas or sentinels run. [`Planner::await_failovers`] adds it to the

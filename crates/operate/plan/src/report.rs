@@ -250,7 +250,7 @@ pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
     if steps.is_empty() {
         return page.text;
     }
-    let flag = accept_flag(steps).map(|flag| format!(" (needs {flag})")).unwrap_or_default();
+    let flag = accept_flag(steps).map_or_default(|flag| format!(" (needs {flag})"));
     page.line(&page.paint(BOLD, &format!("{title}{flag}:")));
     let lines = fold(steps);
     let width = lines.iter().map(|line| step_numbers(&line.steps()).len()).max().unwrap_or(0);

@@ -219,7 +219,7 @@ impl RestoreError {
             return vec![options.join(" ")];
         }
         let is_aof = matches!(self, Self::Snapshot { error: ReadError::AppendOnly, .. });
-        self.file_for_server().map(|path| server_commands(path, is_aof)).unwrap_or_default()
+        self.file_for_server().map_or_default(|path| server_commands(path, is_aof))
     }
 
     /// The file or directory that only a server can read safely.

@@ -60,7 +60,6 @@ pub fn compile(
     }
 
     // Without a model, the diagnostics say why nothing can start.
-    let deviations =
-        compiled.model.as_ref().map(|local| deviations(model, findings, local)).unwrap_or_default();
+    let deviations = compiled.model.as_ref().map_or_default(|local| deviations(model, findings, local));
     Ok(LocalSpec { compiled, notes, deviations })
 }

@@ -317,7 +317,7 @@ impl LocalFleet {
         };
         let addresses = model.hosts.iter().map(|host| self.address(&host.address.value));
         let missing: Vec<String> = addresses.filter(is_missing).collect();
-        if missing.is_empty() { Ok(()) } else { Err(LocalError::MissingAddresses(missing)) }
+        missing.is_empty().ok_or(LocalError::MissingAddresses(missing))
     }
 
     /// Each machine gets a loopback address of its own, so that ports need not change. It does not depend on the other

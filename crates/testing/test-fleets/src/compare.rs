@@ -108,7 +108,7 @@ fn difference(
         }
         (_, ConfigValue::Known(value)) => value.to_config_get(directive, version),
         (_, ConfigValue::Secret { reference: Some(reference), .. }) => {
-            passwords.map(|known| known.value(reference).into_bytes()).unwrap_or_default()
+            passwords.map_or_default(|known| known.value(reference).into_bytes())
         }
         (_, ConfigValue::Unset) => Vec::new(),
         // The model does not know the value, so there is nothing to compare.

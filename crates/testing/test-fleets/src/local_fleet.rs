@@ -203,7 +203,7 @@ impl LocalFleet {
         }
         let output = command.output().expect("sh");
         let printed = [output.stdout, output.stderr].concat();
-        (output.status.code(), String::from_utf8_lossy(&printed).into_owned())
+        (output.status.code(), String::from_utf8_lossy_owned(printed))
     }
 }
 

@@ -390,5 +390,5 @@ fn request(address: SocketAddr, line: &str) -> Option<String> {
 
 /// The text of a file, or an empty string if it cannot be read.
 pub(super) fn read(path: &Path) -> String {
-    std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default()
+    std::fs::read(path).map_or_default(String::from_utf8_lossy_owned)
 }

@@ -203,7 +203,7 @@ fn run(command: &mut Command) -> StartFailure {
     let reader_thread = std::thread::spawn(move || {
         let mut output = Vec::new();
         let _ = reader.read_to_end(&mut output);
-        let _ = sender.send(String::from_utf8_lossy(&output).into_owned());
+        let _ = sender.send(String::from_utf8_lossy_owned(output));
     });
     let received = receiver.recv_timeout(TIMEOUT);
     let timed_out = received.is_err();

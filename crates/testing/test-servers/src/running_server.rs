@@ -64,7 +64,7 @@ impl RunningServer {
 
     /// The current content of its configuration file, which servers rewrite.
     pub fn config_text(&self) -> String {
-        self.config.as_deref().map(read).unwrap_or_default()
+        self.config.as_deref().map_or_default(read)
     }
 
     /// Its output so far.

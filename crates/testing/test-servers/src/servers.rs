@@ -129,7 +129,7 @@ impl Server {
         let mut binary = Command::new(&self.binary);
         let output =
             binary.args(["--port", "0", "--tls-port", "1"]).current_dir(std::env::temp_dir()).output();
-        let printed = output.map(|output| [output.stdout, output.stderr].concat()).unwrap_or_default();
+        let printed = output.map_or_default(|output| [output.stdout, output.stderr].concat());
         String::from_utf8_lossy(&printed).contains("tls-cert-file")
     }
 

@@ -51,7 +51,7 @@ pub fn python() -> Command {
 #[track_caller]
 pub fn run_successfully(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    let out = String::from_utf8_lossy(&output.stdout).into_owned();
+    let out = String::from_utf8_lossy_owned(output.stdout);
     let err = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{command:?}\n{out}\n{err}");
     out

@@ -3,6 +3,7 @@
 //! The judge is a randomized test of `apply`, and a *walk* is its series of edits to one fleet. A `Draft` is one
 //! version of the spec. Each command first writes the draft that it is given to `site.toml`.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -180,7 +181,7 @@ impl Fleet {
             draft.pins = std::fs::read_to_string(self.dir.path().join("pins.toml")).unwrap();
         }
         let run = self.run(draft, &["check", "--format=json"]);
-        assert!(matches!(run.code, Some(0 | 1)), "{}{run:?}", draft.text());
+        assert_matches!(run.code, Some(0 | 1), "{}{run:?}", draft.text());
         if run.code != Some(0) {
             return None;
         }

@@ -156,8 +156,8 @@ pub(super) fn judge(fleet: &mut Fleet, new: &Draft, warnings: &BTreeSet<String>,
         verdict.violations.push(Violation::UnpredictedRuns);
     }
     // `apply` accepts all risks of the plan, but only those about this run excuse harm.
-    verdict.risks = plan.as_ref().map(Plan::risks).unwrap_or_default();
-    let mut excusing_risks = plan.as_ref().map(Plan::risks_of_this_run).unwrap_or_default();
+    verdict.risks = plan.as_ref().map_or_default(Plan::risks);
+    let mut excusing_risks = plan.as_ref().map_or_default(Plan::risks_of_this_run);
 
     let has_succeeded = fleet.apply(new, &verdict.risks);
     let has_no_drift = has_succeeded && fleet.adopt(new);

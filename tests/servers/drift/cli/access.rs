@@ -1,5 +1,7 @@
 //! How `drift` reaches the servers: logins, other addresses with `--via`, and TLS.
 
+use std::assert_matches;
+
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::tls::Certificates;
 
@@ -255,7 +257,7 @@ fn tls_errors_suggest_options() {
 
     // `--no-verify-name` skips that check, but only together with `--cacert`.
     let (code, out) = drift(&named, &[&valid_tls_args[..], &["--no-verify-name"]].concat());
-    assert!(matches!(code, Some(0 | 1)), "{out}");
+    assert_matches!(code, Some(0 | 1), "{out}");
     let (code, out) = drift(remote_files, &["--no-verify-name"]);
     assert!(
         code == Some(3) && out.contains("`--no-verify-name` needs your own certificate authority"),
@@ -265,6 +267,6 @@ fn tls_errors_suggest_options() {
     // With `--via`, the certificate is still checked against the address in the spec.
     let via = format!("127.0.0.1:{number}=localhost:{number}");
     let (code, out) = drift(remote_files, &[&valid_tls_args[..], &["--via", &via]].concat());
-    assert!(matches!(code, Some(0 | 1)), "{out}");
+    assert_matches!(code, Some(0 | 1), "{out}");
     drop(instance);
 }

@@ -10,7 +10,7 @@ use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 pub fn compare(reported: &ServerState) -> Vec<Change> {
     if reported.observed.is_loading {
         let done = reported.observed.counters.number("loading_loaded_perc");
-        let done = done.map(|percent| format!(" ({percent:.2}% done)")).unwrap_or_default();
+        let done = done.map_or_default(|percent| format!(" ({percent:.2}% done)"));
         let reason = format!("the server is still loading its data{done}: run `drift` again later");
         return vec![Change::unreadable(Subject::State, reason)];
     }

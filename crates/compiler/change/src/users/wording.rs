@@ -18,7 +18,7 @@ pub(super) fn display_rules(account: &Account) -> ComparedValue {
 }
 
 pub(super) fn rule_text(rule: &AclRule) -> Option<String> {
-    write_rule(rule).ok().map(|word| String::from_utf8_lossy(&word).into_owned())
+    write_rule(rule).ok().map(String::from_utf8_lossy_owned)
 }
 
 fn join_rules<'r>(rules: impl IntoIterator<Item = &'r AclRule>) -> String {

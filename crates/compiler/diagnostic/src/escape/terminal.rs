@@ -119,6 +119,8 @@ pub(super) fn control_symbol(c: char) -> Option<char> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -142,6 +144,6 @@ mod tests {
     fn control_characters_become_symbols() {
         assert_eq!(escape_controls("a\u{1b}[2J\r\tb\nc\u{7f}\u{202e}"), "a␛[2J␍    b\nc␡\u{fffd}");
         assert_eq!(escape_controls_inline("a\nb"), "a b");
-        assert!(matches!(escape_controls("größe\n"), Cow::Borrowed(_)));
+        assert_matches!(escape_controls("größe\n"), Cow::Borrowed(_));
     }
 }

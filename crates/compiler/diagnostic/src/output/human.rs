@@ -75,7 +75,7 @@ pub fn fixed_lines(diagnostics: &Diagnostics, sources: &Sources) -> String {
 }
 
 fn fixed_line(diagnostic: &Diagnostic, sources: &Sources) -> String {
-    let location = diagnostic.span().map_or_else(String::new, |span| {
+    let location = diagnostic.span().map_or_default(|span| {
         let location = sources.locate(span);
         format!("{}:{}: ", escape_controls_inline(location.file), location.start.line)
     });

@@ -69,7 +69,7 @@ fn read_replica(text: &str) -> Option<(Address, bool)> {
 
 /// Reads `refuses writes (CODE)`.
 fn read_error_code(text: &str) -> Option<&str> {
-    text.strip_prefix("refuses writes (")?.strip_suffix(')')
+    text.strip_circumfix("refuses writes (", ')')
 }
 
 fn read_sentinel_option(name: &str, text: &str, target: &Target) -> Option<Value> {

@@ -111,8 +111,7 @@ impl Baseline {
             for (node, span) in &entry.nodes {
                 let (rule, text) = if !declared.contains(node) {
                     let similar = closest_match(node, declared.iter().map(String::as_str));
-                    let hint =
-                        similar.map_or_else(String::new, |similar| format!("; did you mean `{similar}`?"));
+                    let hint = similar.map_or_default(|similar| format!("; did you mean `{similar}`?"));
                     (BASELINE_UNKNOWN_NODE, format!("the spec has no node `{node}`{hint}"))
                 } else if checked_nodes.contains(node) && !used.contains(&(index, node.clone())) {
                     let BaselineEntry { subject, live, .. } = entry;

@@ -82,7 +82,7 @@ fn risky_steps(
     hazard: &Hazard,
     commands: &[ServerCommand],
 ) -> Result<Vec<FixStep>, String> {
-    let name = commands.first().map(ServerCommand::name).unwrap_or_default();
+    let name = commands.first().map_or_default(ServerCommand::name);
     let mut steps = Vec::new();
     if let Some(usage) = Usage::highest(nodes.iter().map(|index| &report.nodes[*index]), difference) {
         if usage.is_near_limit() {

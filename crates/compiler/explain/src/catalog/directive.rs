@@ -23,7 +23,7 @@ pub(crate) fn directive_page(
     page.versioned_row("value", |facts| kinds::long_description(&facts.kind));
     page.row("default", describe_default(directive, scope));
     page.versioned_row("in effect", |facts| {
-        facts.clamp.map_or(String::new(), |(min, max)| format!("limited to {min} to {max}"))
+        facts.clamp.map_or_default(|(min, max)| format!("limited to {min} to {max}"))
     });
     page.versioned_row("at runtime", describe_mutability);
     page.versioned_row("CONFIG GET", |facts| describe_visibility(facts.shown).to_owned());

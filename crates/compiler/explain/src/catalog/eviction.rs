@@ -6,7 +6,7 @@ const GUIDE: &str = include_str!("../../../../../docs/eviction.md");
 
 /// Each policy with its meaning, from the rows of the guide that start with a policy.
 fn policies() -> impl Iterator<Item = (&'static str, &'static str)> {
-    GUIDE.lines().filter_map(|line| line.strip_prefix("| `")?.strip_suffix(" |")?.split_once("` | "))
+    GUIDE.lines().filter_map(|line| line.strip_circumfix("| `", " |")?.split_once("` | "))
 }
 
 /// The end of the page of `maxmemory-policy`, wrapped to `width` columns.

@@ -39,7 +39,7 @@ pub(crate) fn option_page(
     });
     page.versioned_row("turns off", |facts| inline_code(facts.negates));
     page.versioned_row("must precede", |facts| inline_code(facts.before));
-    page.versioned_row("build", |facts| facts.build.map_or(String::new(), |build| format!("needs {build}")));
+    page.versioned_row("build", |facts| facts.build.map_or_default(|build| format!("needs {build}")));
     page.row(
         "written by",
         match (option.owner, option.from_spec) {
@@ -111,8 +111,8 @@ pub(super) fn long_description(value: &OptionValue) -> String {
 }
 
 fn describe_fraction(above: Option<f64>, max: Option<f64>) -> String {
-    let above = above.map(|above| format!(", above {above}")).unwrap_or_default();
-    let max = max.map(|max| format!(", {max} at most")).unwrap_or_default();
+    let above = above.map_or_default(|above| format!(", above {above}"));
+    let max = max.map_or_default(|max| format!(", {max} at most"));
     format!("a number with a fraction{above}{max}")
 }
 

@@ -600,7 +600,7 @@ fn there_are(count: usize) -> String {
 }
 
 fn reason_in_parentheses(doubt: Option<&Doubt>) -> String {
-    doubt.map(|doubt| format!(" ({})", doubt.reason())).unwrap_or_default()
+    doubt.map_or_default(|doubt| format!(" ({})", doubt.reason()))
 }
 
 #[cfg(test)]

@@ -86,7 +86,7 @@ impl Failure<'_> {
 
 impl Evidence for Failure<'_> {
     fn name(&self, node: usize) -> String {
-        self.set.node(node).map_or_else(String::new, |node| format!("`{}`", node.id))
+        self.set.node(node).map_or_default(|node| format!("`{}`", node.id))
     }
 
     fn setting(&self, server: usize, name: &str) -> Result<u64, Doubt> {

@@ -261,6 +261,8 @@ fn too_few_replicas(subject: &str, required: usize, left: usize) -> Outage {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use crate::testing::diagnose;
 
     const ZONES: &str = "[hosts]\na = { address = \"127.0.0.1\", zone = \"x\" }\nb = { address = \"127.0.0.2\", zone = \"y\" }\n\
@@ -317,7 +319,7 @@ mod tests {
 
     #[test]
     fn enough_replicas_must_be_left_for_writes() {
-        assert!(sentinel(ZONES, THREE, "config = { min-replicas-to-write = 1 }\n").is_empty());
+        assert_eq!(sentinel(ZONES, THREE, "config = { min-replicas-to-write = 1 }\n"), [""; 0]);
         let found = sentinel(ZONES, THREE, "config = { min-replicas-to-write = 2 }\n");
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(found[0].contains("`min-replicas-to-write` is 2"), "{found:?}");
@@ -333,7 +335,7 @@ mod tests {
         assert!(titles(ZONES, &cluster("zone")).is_empty(), "{:?}", titles(ZONES, &cluster("zone")));
         // Move the host `b` into the zone of `a`.
         let two = ZONES.replace("\"y\"", "\"x\"");
-        assert!(titles(&two, &cluster("host")).is_empty());
+        assert_eq!(titles(&two, &cluster("host")), [""; 0]);
         let found = titles(&two, &cluster("zone"));
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(found[0].contains("the zone `x`"), "{found:?}");
@@ -350,7 +352,7 @@ mod tests {
             help,
             "4 shards need 4 zones, so that no failure takes down half of the primaries; with 3 zones, 3 or 5 shards work"
         );
-        assert!(diagnose(&text.replace("shards = 4", "shards = 5")).is_empty());
+        assert_eq!(diagnose(&text.replace("shards = 4", "shards = 5")), []);
     }
 
     #[test]
@@ -366,7 +368,7 @@ mod tests {
         };
         // It survives the first failure. Only the next one finds no replica to promote.
         let found = cluster("a-6379");
-        assert!(matches!(&found[..], [only] if only.starts_with("no-promotable-replica")), "{found:?}");
+        assert_matches!(&found[..], [only] if only.starts_with("no-promotable-replica"));
         let found = cluster("a-6380");
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(found[0].contains("no node is left that can take over shard"), "{found:?}");

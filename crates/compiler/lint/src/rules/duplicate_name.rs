@@ -50,6 +50,6 @@ mod tests {
             [redis.t]\nversion = \"7.2\"\ntopology = \"sentinel\"\nport = 6380\ninitial-primary = \"a\"\n\
             sentinel = { set = \"m\", quorum = 1, master-name = \"s\" }\nsurvives = \"nothing\"\n";
         assert_eq!(rule_names(text), ["duplicate-name"]);
-        assert!(rule_names(&text.replace("master-name = \"s\"", "master-name = \"u\"")).is_empty());
+        assert_eq!(rule_names(&text.replace("master-name = \"s\"", "master-name = \"u\"")), [""; 0]);
     }
 }

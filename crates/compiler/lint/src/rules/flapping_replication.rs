@@ -103,6 +103,6 @@ mod tests {
     fn servers_without_replicas_are_not_affected() {
         let standalone = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n[redis.s]\nversion = \"7.2\"\n\
             topology = \"standalone\"\nhosts = [\"a\"]\nconfig.repl-timeout = 5\n";
-        assert!(diagnose(standalone).is_empty());
+        assert_eq!(diagnose(standalone), []);
     }
 }

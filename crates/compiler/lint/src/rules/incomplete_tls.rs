@@ -357,7 +357,7 @@ mod tests {
         let plain = TABLE.replace(" }", ", replication = false }");
         assert_eq!(check_with_sentinels("", &plain), ["incomplete-tls"]);
         let both = TABLE.replace(" }", ", replication = false, port = 6380 }");
-        assert!(check_with_sentinels("", &both).is_empty());
+        assert_eq!(check_with_sentinels("", &both), [""; 0]);
     }
 
     #[test]

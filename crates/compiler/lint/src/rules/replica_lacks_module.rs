@@ -60,7 +60,7 @@ fn modules(server: &LinkEnd<'_>) -> Option<BTreeSet<String>> {
     if server.is_unknown(LOADMODULE) {
         return None;
     }
-    let lines = server.config.setting(LOADMODULE).map(|setting| setting.value.values()).unwrap_or_default();
+    let lines = server.config.setting(LOADMODULE).map_or_default(|setting| setting.value.values());
     let paths = lines.iter().filter_map(|line| line.to_args().into_iter().next());
     Some(paths.map(|path| canonical_name(&String::from_utf8_lossy(&path)).to_owned()).collect())
 }

@@ -98,7 +98,7 @@ mod tests {
         assert!(rule_names(text).is_empty(), "loopback is for trials");
         let text = text.replace("127.0.0.1", "10.0.0.1") + "replication.password.env = 'P'\n";
         assert_eq!(rule_names(&text), ["replica-placement"]);
-        assert!(rule_names(&format!("{text}survives = \"nothing\"\n")).is_empty());
+        assert_eq!(rule_names(&format!("{text}survives = \"nothing\"\n")), [""; 0]);
         assert_eq!(rule_names(&format!("{text}survives = \"host\"\n")).len(), 2);
     }
 }

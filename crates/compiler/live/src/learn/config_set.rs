@@ -95,6 +95,8 @@ fn classify_error(message: String, guard: &str) -> ProbeResult {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -106,9 +108,6 @@ mod tests {
         assert_eq!(read("rdbcompression", "argument must be 'yes' or 'no'"), ProbeResult::Accepted);
         assert_eq!(read("supervised", "can't set immutable config"), ProbeResult::Immutable);
         assert_eq!(read("dir", "can't set protected config"), ProbeResult::Protected);
-        assert!(matches!(
-            read("hz", "argument must be between 1 and 500 inclusive"),
-            ProbeResult::Rejected(_)
-        ));
+        assert_matches!(read("hz", "argument must be between 1 and 500 inclusive"), ProbeResult::Rejected(_));
     }
 }

@@ -14,7 +14,7 @@ pub const FACTS_FILE_HEADER: &str = "# Written by `cachewright learn`.";
 /// Renders the facts file, with one line for each setting and command that differs from the built-in catalog.
 pub fn facts_file(learned: &LearnedFacts) -> String {
     let LearnedFacts { engine, version, settings, commands } = learned;
-    let baseline = minor(*engine, *version).map(|minor| minor.range.to_string()).unwrap_or_default();
+    let baseline = minor(*engine, *version).map_or_default(|minor| minor.range.to_string());
     let title = engine.title();
     let mut text = format!(
         "{FACTS_FILE_HEADER} List this file under `facts` in a spec to support {title} {version}.\n\

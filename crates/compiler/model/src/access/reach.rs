@@ -38,7 +38,7 @@ pub fn node_reachability(model: &Model, shared: &Settings, node: &Node) -> Optio
 /// How widely one entry of `bind` exposes a server whose declared address is `host`.
 fn bind_reachability(entry: &str, host: &str) -> Reachability {
     // A leading dash makes the address optional.
-    match entry.strip_prefix('-').unwrap_or(entry) {
+    match entry.trim_prefix('-') {
         // Listening on all addresses includes the declared one, and possibly others.
         address if is_wildcard(address) => address_reachability(host).max(Reachability::Network),
         address => address_reachability(address),

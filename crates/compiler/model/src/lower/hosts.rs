@@ -45,7 +45,7 @@ fn address_error(address: &Spanned<String>) -> Option<&'static str> {
     {
         return Some("write only the address; a deployment sets `port`, or lists this host as `NAME:PORT`");
     }
-    let labels: Vec<&str> = text.strip_suffix('.').unwrap_or(text).split('.').collect();
+    let labels: Vec<&str> = text.trim_suffix('.').split('.').collect();
     // No top-level domain is a number, so this is a mistyped IP address such as `10.0.1.256`.
     let numeric = labels.last().is_some_and(|last| last.bytes().all(|b| b.is_ascii_digit()));
     if text.len() <= MAX_HOSTNAME_BYTES && !numeric && labels.iter().all(|part| is_valid_label(part)) {

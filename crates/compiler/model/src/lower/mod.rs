@@ -82,7 +82,7 @@ pub fn lower_layers(
 /// The order matters: users refer to keyspaces, sentinels need the deployments that they monitor, and unused names are
 /// only known at the end.
 pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Model {
-    let span = layers.main_file_span.map(Span::shrink_to_start).unwrap_or_default();
+    let span = layers.main_file_span.map_or_default(Span::shrink_to_start);
     let mut spec = spec.clone();
     let assumptions = defaults::apply(&mut spec, layers, span, diagnostics);
     let spec = &spec;
@@ -134,7 +134,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         knowledge: crate::Knowledge::of_spec(),
         runtime: None,
         peers: Peers::default(),
-        name: spec.name.as_ref().map(|name| name.value.0.clone()).unwrap_or_default(),
+        name: spec.name.as_ref().map_or_default(|name| name.value.0.clone()),
         namespace: platform::namespace(spec),
         hosts: lowering.hosts,
         deployments,

@@ -159,14 +159,14 @@ impl Expander<'_> {
                 record.hosts = Some(self.host_list(group, record.count, hosts, DEFAULT_SERVERS));
             }
             TopologyKind::Replicated | TopologyKind::Sentinel => {
-                self.ignore_hosts(hosts.map(|hosts| hosts.value).unwrap_or_default());
+                self.ignore_hosts(hosts.map_or_default(|hosts| hosts.value));
                 let mut names =
                     self.add_hosts(group, group.name, Spanned::new(replicas.value + 1, replicas.span), 0);
                 record.initial_primary = Some(names.remove(0));
                 record.replicas = Some(Spanned::new(Replicas::Hosts(names), replicas.span));
             }
             TopologyKind::Cluster => {
-                self.ignore_hosts(hosts.map(|hosts| hosts.value).unwrap_or_default());
+                self.ignore_hosts(hosts.map_or_default(|hosts| hosts.value));
                 self.expand_cluster(group, record, replicas.value + 1);
             }
         }
@@ -260,7 +260,7 @@ impl Expander<'_> {
         count: Spanned<usize>,
         first_zone: usize,
     ) -> Vec<Spanned<String>> {
-        let namespace = namespace(self.declared).map(|name| name.value).unwrap_or_default();
+        let namespace = namespace(self.declared).map_or_default(|name| name.value);
         let names: Vec<_> =
             (0..count.value).map(|index| Spanned::new(format!("{prefix}-{index}"), count.span)).collect();
         for (index, name) in names.iter().enumerate() {

@@ -32,7 +32,7 @@ pub(super) fn target(
 }
 
 fn unverified_version(engine: Engine, version: Spanned<VersionRange>, minors: &[MinorVersion]) -> Diagnostic {
-    let newest = minors.last().map(|minor| minor.range.to_string()).unwrap_or_default();
+    let newest = minors.last().map_or_default(|minor| minor.range.to_string());
     let product = engine.title();
     let file = format!("{engine}-{}.toml", version.value);
     let title = format!("{product} {} is newer than all versions that this cachewright knows", version.value);

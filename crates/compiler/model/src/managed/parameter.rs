@@ -36,7 +36,7 @@ pub(crate) fn parse_parameter(target: &Target, name: &str, text: &str) -> Value 
 pub(crate) fn print_parameter(target: &Target, name: &str, value: &Value) -> String {
     match parameter_directive(target, name) {
         Some(directive) => {
-            String::from_utf8_lossy(&value.to_config_get(directive, target.versions.last)).into_owned()
+            String::from_utf8_lossy_owned(value.to_config_get(directive, target.versions.last))
         }
         None => value.to_string(),
     }

@@ -390,8 +390,8 @@ impl Assembler<'_> {
         // Only the first node of a declaration can share a host: further copies may run anywhere. Without a known
         // `bind`, a port clash cannot be shown either.
         let may_share_host = self.placed.insert(peer.name.span) && !peer.is_unknown(BIND);
-        let bind = peer.config().value(BIND).map(ToString::to_string).unwrap_or_default();
-        let machine = self.peers.machine(set, peer).map(|ip| ip.to_string()).unwrap_or_default();
+        let bind = peer.config().value(BIND).map_or_default(ToString::to_string);
+        let machine = self.peers.machine(set, peer).map_or_default(|ip| ip.to_string());
         let (name, address) = match peer.network() {
             Network::Unknown if may_share_host && !machine.is_empty() => {
                 (machine.as_str(), format!("{} {machine}", self.peers.set_name(set)))

@@ -163,9 +163,9 @@ impl Endpoint {
             has_no_network: container
                 .and_then(|container| container.network)
                 .is_some_and(|mode| mode.value == NetworkMode::Disabled),
-            extra_hosts: container.map(|container| container.extra_hosts.clone()).unwrap_or_default(),
-            networks: container.map(|container| container.networks.clone()).unwrap_or_default(),
-            services: container.map(|container| container.services.clone()).unwrap_or_default(),
+            extra_hosts: container.map_or_default(|container| container.extra_hosts.clone()),
+            networks: container.map_or_default(|container| container.networks.clone()),
+            services: container.map_or_default(|container| container.services.clone()),
             namespace: container.and_then(|container| container.namespace.clone()),
         }
     }

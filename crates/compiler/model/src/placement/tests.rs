@@ -3,6 +3,7 @@
 //! A (failure) *domain* is a machine or a zone. A placement is *separated* if no replica is in its primary's domain.
 //! Calls such as `place_without_pins(3, 1)` give the number of shards, and the replicas of each.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::Span;
@@ -374,10 +375,7 @@ fn a_cluster_on_one_machine_is_not_reported() {
 fn unavoidable_colocation_is_reported() {
     let fleet = TestHosts::new(&[(0, 0), (1, 0)], vec![0, 0, 0, 1]);
     let problems = fleet.place_without_pins(2, 1).problems;
-    assert!(
-        matches!(problems.as_slice(), [PlacementProblem::SharedMachine { only_machine: false, .. }]),
-        "{problems:?}"
-    );
+    assert_matches!(problems.as_slice(), [PlacementProblem::SharedMachine { only_machine: false, .. }]);
 }
 
 #[test]
@@ -479,14 +477,12 @@ fn place_with_slots(slots: [&str; 3], shards: u16) -> Placement {
 #[test]
 fn all_slots_must_be_assigned() {
     let gap = place_with_slots(["0-5000", "5461-10922", "10923-16383"], 3);
-    assert!(
-        matches!(&gap.problems[..], [PlacementProblem::UnassignedSlots { slots, .. }] if slots.to_string() == "5001-5460")
-    );
+    assert_matches!(&gap.problems[..], [PlacementProblem::UnassignedSlots { slots, .. }] if slots.to_string() == "5001-5460");
     // A fourth shard gets the remaining slots; no other slots move.
     let grown = place_with_slots(["0-5000", "5461-10922", "10923-16383"], 4);
     assert_eq!((grown.problems.len(), grown.shards[3].slots.to_string()), (0, "5001-5460".into()));
     let full = place_with_slots(["0-5460", "5461-10922", "10923-16383"], 4);
-    assert!(matches!(&full.problems[..], [PlacementProblem::ShardWithoutSlots { shard: 4, .. }]));
+    assert_matches!(&full.problems[..], [PlacementProblem::ShardWithoutSlots { shard: 4, .. }]);
 }
 
 /// A deployment as lowering creates it from a placement, with only the parts that pins need.

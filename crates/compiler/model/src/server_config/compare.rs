@@ -295,5 +295,5 @@ fn is_same_untyped(a: &Value, b: &Value) -> bool {
 }
 
 fn joined_args(value: &Value) -> String {
-    String::from_utf8_lossy(&value.to_args().join(&b' ')).into_owned()
+    String::from_utf8_lossy_owned(value.to_args().join(&b' '))
 }

@@ -75,7 +75,7 @@ impl ConfigValue {
             ConfigValue::Unknown(UnknownValue::NotUnderstood(lines)) => lines.as_slice(),
             other => other.lines(),
         };
-        let args = lines.last().map(Value::to_args).unwrap_or_default();
+        let args = lines.last().map_or_default(Value::to_args);
         args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect()
     }
 

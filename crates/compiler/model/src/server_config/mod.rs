@@ -171,7 +171,7 @@ impl ServerConfig {
     fn typed(&self, key: &SettingKey, mut lines: Vec<Value>) -> ConfigValue {
         let version = self.target.versions.last;
         if key.is_secret() {
-            let password = lines.pop().map(|value| value.to_args().concat()).unwrap_or_default();
+            let password = lines.pop().map_or_default(|value| value.to_args().concat());
             if password.is_empty() {
                 return ConfigValue::Unset;
             }

@@ -43,7 +43,7 @@ fn a_sentinel_starts_without_protected_mode() {
     let unset = ServerConfig::new(NodeKind::Sentinel, target(Engine::Redis, "7.4.2"));
     let mut off = unset.clone();
     off.set_printed("protected-mode", b"no", ValueOrigin::Written(None));
-    assert!(certain_differences(&unset, &off).is_empty());
+    assert_eq!(certain_differences(&unset, &off), [""; 0]);
 }
 
 /// Otherwise `check` would look at other values than `diff` and `drift` compare.

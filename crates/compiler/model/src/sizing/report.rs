@@ -35,7 +35,7 @@ fn deployment(sizing: &Sizing<'_>) -> String {
         table.row([
             keyspace.name.as_str(),
             keyspace.data_type.name(),
-            &keyspace.spec.entries.map_or(String::new(), |entries| entries.to_string()),
+            &keyspace.spec.entries.map_or_default(|entries| entries.to_string()),
             "",
             "",
             "unknown",

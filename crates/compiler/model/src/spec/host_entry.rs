@@ -54,7 +54,7 @@ impl<'a> HostEntry<'a> {
 }
 
 fn without_brackets(host: &str) -> &str {
-    host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
+    host.strip_circumfix('[', ']').unwrap_or(host)
 }
 
 #[cfg(test)]

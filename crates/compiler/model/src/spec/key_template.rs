@@ -347,7 +347,7 @@ impl FromStr for KeyTemplate {
             } else {
                 (inner, rest) = opened.split_once('}').ok_or(KeyTemplateError::UnclosedParameter)?;
                 // `{'tag'}` is a fixed hash tag.
-                match inner.strip_prefix('\'').and_then(|inner| inner.strip_suffix('\'')) {
+                match inner.strip_circumfix('\'', '\'') {
                     Some(tag) if !tag.is_empty() => key.push_text(&format!("{{{}}}", check_fixed_text(tag)?)),
                     _ => key.push_parameter(inner)?,
                 }

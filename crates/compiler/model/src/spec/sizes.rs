@@ -39,7 +39,7 @@ impl Sizes {
 
 impl From<u64> for Sizes {
     fn from(size: u64) -> Self {
-        Sizes(vec![size..=size])
+        Sizes(vec![RangeInclusive::new(size, size)])
     }
 }
 

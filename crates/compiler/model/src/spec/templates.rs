@@ -60,7 +60,7 @@ pub(crate) fn read_templates(
         Path::new(&layers.sources.get(declared.span.source).name).parent().unwrap_or(Path::new(""));
     let dir = normalize(&layer_dir.join(&declared.value));
     let mut templates = TemplateDir { path: Some(declared.clone()), ..TemplateDir::default() };
-    match reader.list(if dir.as_os_str().is_empty() { Path::new(".") } else { &dir }) {
+    match reader.list(if dir.is_empty() { Path::new(".") } else { &dir }) {
         Err(reason) => {
             templates.has_unreadable_file = true;
             let title =

@@ -411,6 +411,8 @@ fn includes_pattern(wider: &[u8], pattern: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use cachewright_servers::catalog::Engine;
     use cachewright_servers::text::acl::{read_rules, write_rule};
 
@@ -480,6 +482,6 @@ mod tests {
         // The line `?` cannot be parsed, so it may be that of `app`.
         let listed = [b"user default on nopass ~* &* +@all".to_vec(), b"?".to_vec()];
         let old = Users::from_acl_list(&listed, dialect);
-        assert!(matches!(compare_users(&old, &new)[..], [UserDifference::Unknown { name: None, .. }]));
+        assert_matches!(compare_users(&old, &new)[..], [UserDifference::Unknown { name: None, .. }]);
     }
 }

@@ -191,6 +191,6 @@ fn content_offset(literal: &str, text: &str) -> Option<u32> {
     let quotes = ["\"\"\"\r\n", "\"\"\"\n", "'''\r\n", "'''\n", "\"\"\"", "'''", "\"", "'"];
     let quote = quotes.into_iter().find(|quote| literal.starts_with(quote))?;
     let close = quote.trim_end();
-    let inner = literal.strip_prefix(quote)?.strip_suffix(close)?;
+    let inner = literal.strip_circumfix(quote, close)?;
     if inner == text { u32::try_from(quote.len()).ok() } else { None }
 }

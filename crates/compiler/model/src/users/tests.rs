@@ -178,7 +178,7 @@ fn passwords_in_rules_are_rejected() {
     assert!(found.iter().all(|(.., diagnostic)| !format!("{diagnostic:?}").contains("hunter")));
     assert!(!format!("{users:?}").contains("hunter"));
     let hash = "0123456789abcdef".repeat(4);
-    assert!(diagnostics("redis", "7.2", &format!("\"#{hash}\"")).is_empty());
+    assert_eq!(diagnostics("redis", "7.2", &format!("\"#{hash}\"")), []);
 }
 
 #[test]
@@ -221,7 +221,7 @@ fn an_observer_does_not_change_the_default_user() {
     let observer = "observer = { user = \"o\", password = { env = \"O\" } }";
     let observer_line = "user o on resetchannels +info +config|get +acl|list (1 passwords)";
     let (lines, diagnostics) = lower("redis", "7.2", observer);
-    assert!(diagnostics.is_empty());
+    assert_eq!(diagnostics, []);
     assert_eq!(lines, ["user default on nopass ~* &* +@all (0 passwords)", observer_line]);
     // The password of the replicas becomes the default user's password. Only the ACL file makes the server require it.
     let replication = format!("{observer}\nreplication = {{ password = {{ env = \"R\" }} }}");

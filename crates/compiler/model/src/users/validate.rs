@@ -87,7 +87,7 @@ fn apply_password_rule(rule: &AclRule, known: &mut BTreeSet<String>) -> Option<R
 }
 
 fn remove_hash(known: &mut BTreeSet<String>, hash: &str) -> Result<(), AclRuleError> {
-    if known.remove(hash) { Ok(()) } else { Err(AclRuleError::NoSuchPassword) }
+    known.remove(hash).ok_or(AclRuleError::NoSuchPassword)
 }
 
 /// The hash of a password as `ACL LIST` prints it, without `#`.
@@ -290,6 +290,6 @@ impl SelectorState {
             return dialect.check_command(name, Some(sub));
         }
         // The command has no subcommands, so `sub` is a first argument, as in `select|0`.
-        if allow { Ok(()) } else { Err(AclRuleError::CannotForbidArgument { name: name.to_owned() }) }
+        allow.ok_or_else(|| AclRuleError::CannotForbidArgument { name: name.to_owned() })
     }
 }

@@ -194,7 +194,7 @@ impl Workload {
         let mut diagnostics = Diagnostics::default();
         let mut layers = load(Path::new("spec.toml"), &files, &mut diagnostics);
         let model = lower_layers(&mut layers, Some(&files), |_| (), &mut diagnostics);
-        let sizings = model.as_ref().map(cachewright_model::sizing::estimate).unwrap_or_default();
+        let sizings = model.as_ref().map_or_default(cachewright_model::sizing::estimate);
         let sizing = sizings.first().unwrap_or_else(|| panic!("{spec}\n{diagnostics:?}"));
         sizing.per_server().low - sizing.server.low
     }

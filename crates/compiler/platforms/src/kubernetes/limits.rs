@@ -204,7 +204,7 @@ fn cpu(node: &AnyNode<'_>) -> Option<Diagnostic> {
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let is_valid = match cpu.split_once('.') {
         Some((whole, fraction)) => is_number(whole) && is_number(fraction),
-        None => is_number(cpu.strip_suffix('m').unwrap_or(cpu)),
+        None => is_number(cpu.trim_suffix('m')),
     };
     if is_valid {
         return None;

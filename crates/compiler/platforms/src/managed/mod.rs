@@ -68,7 +68,7 @@ pub(crate) fn rules_text(user: &User, keep: fn(&AclRule) -> bool) -> Result<Stri
     let rules = rules.collect::<Result<Vec<_>, _>>();
     let rules = rules
         .map_err(|cause| RenderErrorKind::unrepresentable(format!("user {}", user.name.value), cause))?;
-    Ok(String::from_utf8_lossy(&rules.join(&b' ')).into_owned())
+    Ok(String::from_utf8_lossy_owned(rules.join(&b' ')))
 }
 
 /// What a change costs on any service. A service starts from this, and adds its own exceptions.

@@ -81,7 +81,7 @@ pub(crate) fn blocks(node: &Yaml) -> &[Yaml] {
 
 /// The path in an expression that only refers to something, such as `${var.name}`.
 pub(crate) fn reference_path(expression: &str) -> Option<&str> {
-    let path = expression.strip_prefix("${")?.strip_suffix('}')?;
+    let path = expression.strip_circumfix("${", '}')?;
     path.chars().all(|c| c.is_alphanumeric() || "_-.[]".contains(c)).then_some(path)
 }
 

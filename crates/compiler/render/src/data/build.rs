@@ -193,5 +193,5 @@ fn fill_setting(node: &mut NodeData, setting: &Setting, version: Version) {
             lines.iter().map(line).collect::<Vec<_>>().join("\n").into_bytes()
         }
     };
-    node.settings.insert(setting.name.clone(), String::from_utf8_lossy(&text).into_owned());
+    node.settings.insert(setting.name.clone(), String::from_utf8_lossy_owned(text));
 }

@@ -188,7 +188,7 @@ impl ConnectionData {
             None => ("", self.servers.addresses.get(..1).unwrap_or_default()),
         };
         let addresses: Vec<String> = addresses.iter().map(AddressData::in_url).collect();
-        let path = self.master_name.as_ref().map_or(String::new(), |name| format!("/{}", encode(name)));
+        let path = self.master_name.as_ref().map_or_default(|name| format!("/{}", encode(name)));
 
         let mut options = vec![format!("pool-size={}", self.pool_size)];
         // Servers and sentinels have the same options. Those for sentinels start with `sentinel-`.

@@ -37,7 +37,7 @@ pub const FILTERS: &[QuotingFilter] = &[
     QuotingFilter {
         name: "hcl",
         about: "A string of Terraform, in which nothing is interpolated.",
-        run: |value| quote_scalar("hcl", value, |text| Ok::<_, std::convert::Infallible>(escape::hcl(text))),
+        run: |value| quote_scalar("hcl", value, |text| Ok::<_, !>(escape::hcl(text))),
     },
     QuotingFilter {
         name: "python",
@@ -46,9 +46,7 @@ pub const FILTERS: &[QuotingFilter] = &[
             ValueKind::None => Ok("None".to_owned()),
             ValueKind::Bool => Ok(if value.is_true() { "True" } else { "False" }.to_owned()),
             ValueKind::Number => Ok(value.to_string()),
-            _ => quote_scalar("python", value, |text| {
-                Ok::<_, std::convert::Infallible>(escape::string_literal(text))
-            }),
+            _ => quote_scalar("python", value, |text| Ok::<_, !>(escape::string_literal(text))),
         },
     },
     QuotingFilter {
@@ -70,9 +68,7 @@ pub const FILTERS: &[QuotingFilter] = &[
     QuotingFilter {
         name: "one_line",
         about: "A single line for comments, with control characters escaped.",
-        run: |value| {
-            quote_scalar("one_line", value, |text| Ok::<_, std::convert::Infallible>(comment_text(text)))
-        },
+        run: |value| quote_scalar("one_line", value, |text| Ok::<_, !>(comment_text(text))),
     },
 ];
 

@@ -42,6 +42,8 @@ impl Catalog {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use serde_json::json;
 
     use super::*;
@@ -79,7 +81,7 @@ mod tests {
         let before = Version::new(8, 0, 0);
         let now = Version::new(99, 2, 0);
         let frob = directive(known, "frob-level").unwrap();
-        assert!(matches!(frob.at(now).unwrap().kind, ValueKind::Enum(words) if words.len() == 2));
+        assert_matches!(frob.at(now).unwrap().kind, ValueKind::Enum(words) if words.len() == 2);
         assert!(frob.at(before).is_none() && directive(Engine::Redis, "frob-level").is_none());
         let policy = directive(known, "maxmemory-policy").unwrap();
         assert_eq!(policy.at(now).unwrap().default, Some("allkeys-lru"));

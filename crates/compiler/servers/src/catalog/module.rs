@@ -66,7 +66,7 @@ pub fn all() -> &'static [KnownModule] {
 /// `ReJSON`. An unknown module keeps the name of its file, without `.so`.
 pub fn canonical_name(path_or_name: &str) -> &str {
     let file = path_or_name.rsplit('/').next().unwrap_or(path_or_name);
-    let name = file.strip_suffix(".so").unwrap_or(file);
+    let name = file.trim_suffix(".so");
     let known = all().iter().find(|module| module.aliases.iter().any(|alias| alias == name));
     known.map_or(name, |module| &module.name)
 }

@@ -389,7 +389,7 @@ impl LearnedOverlay {
 
         // A change only lists what differs, so it starts from the fields that the release had before.
         if let Some(change) = change {
-            let mut fields = before.map(|revision| revision.fields).unwrap_or_default();
+            let mut fields = before.map_or_default(|revision| revision.fields);
             fields.extend(&change);
             result.push(RawRevision { since: self.since, until: self.until, fields });
         }

@@ -88,9 +88,9 @@ mod tests {
 
     #[test]
     fn dissimilar_names_are_not_suggested() {
-        assert!(suggest(Engine::Redis, V7_0, "frobnicate").is_empty());
-        assert!(suggest(Engine::Redis, V7_0, "").is_empty());
-        assert!(suggest(Engine::Redis, V7_0, "-_-").is_empty());
+        assert_eq!(suggest(Engine::Redis, V7_0, "frobnicate"), [""; 0]);
+        assert_eq!(suggest(Engine::Redis, V7_0, ""), [""; 0]);
+        assert_eq!(suggest(Engine::Redis, V7_0, "-_-"), [""; 0]);
     }
 
     #[test]

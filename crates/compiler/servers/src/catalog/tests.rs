@@ -1,5 +1,7 @@
 //! Tests for the tables of directives as a whole.
 
+use std::assert_matches;
+
 use super::*;
 
 const REDIS_LIKE: [Engine; 2] = [Engine::Redis, Engine::Valkey];
@@ -174,7 +176,7 @@ fn patches_of_6_x_differ() {
     let facts = |name, version: &str| directive(Engine::Redis, name).unwrap().at(version.parse().unwrap());
     assert!(facts("oom-score-adj", "6.0.6").is_none());
     assert_eq!(facts("oom-score-adj", "6.0.9").unwrap().kind, ValueKind::Bool);
-    assert!(matches!(facts("oom-score-adj", "6.0.10").unwrap().kind, ValueKind::Enum(_)));
+    assert_matches!(facts("oom-score-adj", "6.0.10").unwrap().kind, ValueKind::Enum(_));
     assert!(facts("replica-announced", "6.2.1").is_none() && facts("replica-announced", "6.2.2").is_some());
     assert!(!facts("port", "6.2.0").unwrap().runtime && facts("port", "6.2.1").unwrap().runtime);
     assert!(!facts("bind", "6.2.0").unwrap().runtime && facts("bind", "6.2.14").unwrap().runtime);

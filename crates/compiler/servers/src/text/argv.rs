@@ -225,7 +225,7 @@ pub fn read_sub_options(value: &[u8]) -> Vec<SubOption> {
     if value.is_empty() {
         return options;
     }
-    let value = value.strip_suffix(b",").unwrap_or(value);
+    let value = value.trim_suffix(b",");
     for part in value.split(|&byte| byte == b',') {
         let equals = part.iter().position(|&byte| byte == b'=');
         let name = Word::at_offset(&part[..equals.unwrap_or(part.len())], start);
@@ -374,7 +374,7 @@ mod tests {
         assert_eq!(options[1].value.as_ref().unwrap().value, b"c=d");
         assert_eq!(options[3].value.as_ref().unwrap().span, ByteRange::new(18, 23));
         assert_eq!(options[2].error(), Some(SyntaxErrorKind::EmptySubOption));
-        assert!(read_sub_options(b"").is_empty());
+        assert_eq!(read_sub_options(b""), []);
         assert_eq!(read_sub_options(b",")[0].error(), Some(SyntaxErrorKind::EmptySubOption));
     }
 

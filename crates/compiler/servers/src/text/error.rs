@@ -37,7 +37,7 @@ pub enum TextFormat {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{what} cannot be written to {format}: it {reason}{}",
-    .at.map(|offset| format!(" (byte {})", u64::from(offset) + 1)).unwrap_or_default()
+    .at.map_or_default(|offset| format!(" (byte {})", u64::from(offset) + 1))
 )]
 pub struct Unrepresentable {
     pub format: TextFormat,

@@ -49,7 +49,7 @@ mod tests {
         let text = b"a\r\n\nb";
         let parts: Vec<&[u8]> = lines(text).into_iter().map(|span| span.slice(text)).collect();
         assert_eq!(parts, [&b"a\r\n"[..], b"\n", b"b"]);
-        assert!(lines(b"").is_empty());
+        assert_eq!(lines(b""), []);
         assert_eq!(lines(b"a\n").len(), 1);
     }
 

@@ -150,7 +150,7 @@ mod tests {
         let values: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
         assert_eq!(values, ["-l", "a bc", "d\"", "e"]);
         assert_eq!(words[1].span.range(), 4..10);
-        assert!(split_variable(b"  ").is_empty());
+        assert_eq!(split_variable(b"  "), []);
         assert_eq!(split_variable(b"''").len(), 1);
     }
 }

@@ -49,7 +49,7 @@ pub(super) fn read_addresses(
 /// Whether the address could be valid on some host: not empty, and without whitespace. The C library itself
 /// accepts `*` for all IPv4 addresses.
 fn is_usable(address: &[u8]) -> bool {
-    let host = address.strip_prefix(b"-").unwrap_or(address);
+    let host = address.trim_prefix(b"-");
     !host.is_empty() && !host.iter().any(|&b| is_space(b))
 }
 

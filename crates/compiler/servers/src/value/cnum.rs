@@ -87,7 +87,7 @@ pub(crate) fn strtoll(text: &[u8], base: u8) -> StrtollResult<'_> {
 
 /// `string2ll` of util.c: no whitespace, no `+`, no leading zero, no `-0`, nothing after the number.
 pub(super) fn string2ll(text: &[u8]) -> Option<i64> {
-    let digits = text.strip_prefix(b"-").unwrap_or(text);
+    let digits = text.trim_prefix(b"-");
     let is_canonical = matches!(digits, [b'1'..=b'9', ..]) || text == b"0";
     if !is_canonical || !digits.iter().all(u8::is_ascii_digit) {
         return None;

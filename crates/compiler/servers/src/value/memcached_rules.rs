@@ -310,22 +310,22 @@ mod tests {
     #[test]
     fn item_sizes_fit_memory_and_chunks() {
         let check = |options: &[(&str, &str)]| invalid_options(options, "1.6.18");
-        assert!(check(&[]).is_empty());
-        assert!(check(&[("max-item-size", "2097152")]).is_empty());
+        assert_eq!(check(&[]), [""; 0]);
+        assert_eq!(check(&[("max-item-size", "2097152")]), [""; 0]);
         assert_eq!(check(&[("max-item-size", "2097152"), ("memory-limit", "3")]), ["max-item-size"]);
         assert_eq!(check(&[("memory-limit", "1")]), ["max-item-size"]);
         assert_eq!(check(&[("max-item-size", "1024")]), ["max-item-size"]);
         assert_eq!(check(&[("max-item-size", "1100000")]), ["max-item-size"]);
-        assert!(check(&[("slab_chunk_max", "16384")]).is_empty());
+        assert_eq!(check(&[("slab_chunk_max", "16384")]), [""; 0]);
         assert_eq!(invalid_options(&[("slab_chunk_max", "3")], "1.6.38"), ["max-item-size"]);
-        assert!(invalid_options(&[("slab_chunk_max", "16")], "1.6.38").is_empty());
+        assert_eq!(invalid_options(&[("slab_chunk_max", "16")], "1.6.38"), [""; 0]);
     }
 
     #[test]
     fn each_conflict_is_reported_once() {
         let check = |options: &[(&str, &str)]| invalid_options(options, "1.6.38");
         assert_eq!(check(&[("no_lru_maintainer", ""), ("temporary_ttl", "30")]), ["no_lru_maintainer"]);
-        assert!(check(&[("enable-sasl", ""), ("udp-port", "0")]).is_empty());
+        assert_eq!(check(&[("enable-sasl", ""), ("udp-port", "0")]), [""; 0]);
         assert_eq!(check(&[("enable-sasl", ""), ("udp-port", "1")]), ["enable-sasl"]);
         assert_eq!(check(&[("enable-sasl", ""), ("protocol", "ascii")]), ["enable-sasl"]);
         assert_eq!(check(&[("enable-ssl", "")]).len(), 2);

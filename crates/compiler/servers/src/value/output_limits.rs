@@ -160,8 +160,7 @@ fn strict_limits(
     let mut limits = OutputLimits::default();
     // A line without arguments is accepted, and sets nothing.
     let mut misread = args.is_empty().then_some(Misread::LineIgnored);
-    for words in args.chunks_exact(WORDS_PER_CLASS) {
-        let &[class, hard, soft, seconds] = words else { continue };
+    for &[class, hard, soft, seconds] in args.as_chunks::<WORDS_PER_CLASS>().0 {
         let slot = limits.class_mut(class).ok_or(ValueError::UnknownClientClass)?;
         let (Some(hard), Some(soft)) = (parse_size(hard), parse_size(soft)) else {
             return Err(ValueError::BadOutputBufferLimit);

@@ -80,8 +80,7 @@ fn strict_line(context: ParseContext<'_>, args: &[&[u8]]) -> Result<(SaveLine, O
     let mut points = Vec::new();
     // A line without arguments is accepted, and adds nothing.
     let mut misread = numbers.is_empty().then_some(Misread::LineIgnored);
-    for pair in numbers.chunks_exact(2) {
-        let [seconds, changes] = pair else { continue };
+    for [seconds, changes] in numbers.as_chunks::<2>().0 {
         if seconds.value < 1 || changes.value < 0 {
             return Err(ValueError::BadSavePoints);
         }

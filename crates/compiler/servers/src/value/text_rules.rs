@@ -99,7 +99,7 @@ fn run_validator(
 
 fn check_length(text: &[u8], max: u32) -> Result<(), ValueError> {
     let fits = u32::try_from(text.len()).is_ok_and(|length| length <= max);
-    if fits { Ok(()) } else { Err(ValueError::TooLong { max }) }
+    fits.ok_or(ValueError::TooLong { max })
 }
 
 fn not_empty(text: &[u8]) -> Result<(), ValueError> {
@@ -121,7 +121,7 @@ fn check_bytes(text: &[u8], allowed: impl Fn(u8) -> bool) -> Result<(), ValueErr
 /// Accepts an empty or a valid string, and rejects others with `reason`.
 fn empty_or(text: &[u8], is_valid: impl Fn(&str) -> bool, reason: ValueError) -> Result<(), ValueError> {
     let valid = text.is_empty() || std::str::from_utf8(text).is_ok_and(is_valid);
-    if valid { Ok(()) } else { Err(reason) }
+    valid.ok_or(reason)
 }
 
 fn check_decimal(text: &[u8], is_in_range: fn(f64) -> bool, reason: ValueError) -> Result<(), ValueError> {
@@ -159,7 +159,7 @@ fn check_title_template(text: &[u8]) -> Result<(), ValueError> {
             rest = &rest[end + 1..];
         }
     }
-    if has_text { Ok(()) } else { Err(ValueError::BadProcTitleTemplate) }
+    has_text.ok_or(ValueError::BadProcTitleTemplate)
 }
 
 /// Whether a variable has a value when the file is checked; `None` for an unknown variable. The title is still empty

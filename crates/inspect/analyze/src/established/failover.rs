@@ -212,7 +212,7 @@ fn second_master_name(set: &MeasuredSet<'_>, primary: &MeasuredNode<'_>) -> Opti
 }
 
 fn describe_delay(delay: Option<Duration>) -> String {
-    delay.map(|delay| format!(", after about {:.0}s", delay.as_secs_f64().ceil())).unwrap_or_default()
+    delay.map_or_default(|delay| format!(", after about {:.0}s", delay.as_secs_f64().ceil()))
 }
 
 /// The answer for the whole set, which is the worst answer of its primaries.

@@ -47,7 +47,7 @@ fn parent_row<'a>(analysis: &NodeAnalysis<'a>) -> Option<&'a str> {
 }
 
 fn row(indent: &str, NodeAnalysis { node, metrics, link, .. }: &NodeAnalysis<'_>) -> [String; 6] {
-    let limit = metrics.memory_limit.map(|limit| format!("/{}", format_bytes(limit))).unwrap_or_default();
+    let limit = metrics.memory_limit.map_or_default(|limit| format!("/{}", format_bytes(limit)));
     let lag = match link {
         Some(Link::Down) => Some("no link".to_owned()),
         Some(Link::Syncing) => Some("syncing".to_owned()),

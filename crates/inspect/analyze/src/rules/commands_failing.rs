@@ -39,7 +39,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         Some(code) => format!("{command} keeps failing with {code}"),
         None => format!("{command} keeps failing"),
     };
-    let hint = page.map(explain_hint).unwrap_or_default();
+    let hint = page.map_or_default(explain_hint);
     Some(
         node.diagnostic(RULE, title)
             .help(format!("look in the application's log for the full error message{hint}")),

@@ -14,8 +14,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     if !is_loading {
         return None;
     }
-    let done =
-        node.info_number("loading_loaded_perc").map(|done| format!(" ({done:.0}% done)")).unwrap_or_default();
+    let done = node.info_number("loading_loaded_perc").map_or_default(|done| format!(" ({done:.0}% done)"));
 
     let title = format!("this server is loading its data{done}, and refuses reads and writes");
     let help = "wait until it has finished: a restart would load the data from the beginning; see `cachewright explain LOADING`";

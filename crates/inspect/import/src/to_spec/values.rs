@@ -111,7 +111,7 @@ pub(crate) fn user_record(user: &User) -> RawTable {
         record.set("passwords", RawValue::List(passwords.collect()), span);
     }
     if !rules.is_empty() {
-        record.set("rules", RawValue::Text(String::from_utf8_lossy(&rules.join(&b' ')).into_owned()), span);
+        record.set("rules", RawValue::Text(String::from_utf8_lossy_owned(rules.join(&b' '))), span);
     }
     record
 }

@@ -246,7 +246,7 @@ fn without_reference(value: &str) -> Option<&str> {
     let Some(reference) = value.trim_matches(['"', '\'', '\\']).strip_prefix('$') else { return Some(value) };
     // Compose writes `$$` for a `$` that the shell expands.
     let reference = reference.trim_start_matches('$');
-    if let Some(inner) = reference.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
+    if let Some(inner) = reference.strip_circumfix('{', '}') {
         let operator = inner.trim_start_matches(is_name_char).trim_start_matches(':');
         // `${NAME}` and `${NAME:?message}` have no default.
         let is_required = operator.is_empty() || operator.starts_with('?');

@@ -380,7 +380,7 @@ fn also_runs_alone(path: &Path, user: &FileSet) -> bool {
 /// `values-dev.yaml` on top of `values.yaml`.
 fn is_development_variant(top: &Path, base: &Path) -> bool {
     let common = base.ancestors().find(|dir| top.starts_with(dir)).unwrap_or(base);
-    let is_development = |path: &Path| names_development(path.strip_prefix(common).unwrap_or(path));
+    let is_development = |path: &Path| names_development(path.trim_prefix(common));
     is_development(top) && !is_development(base)
 }
 

@@ -166,7 +166,7 @@ impl ServerCheck<'_> {
     /// The name of the setting on the line of `span`. Empty if the line has none.
     fn setting_at(&self, span: Span) -> String {
         let doc = ConfDoc::parse(self.sources.line(span));
-        doc.directive(0).map(ConfDirective::setting_name).unwrap_or_default()
+        doc.directive(0).map_or_default(ConfDirective::setting_name)
     }
 
     /// Treats unknown settings like invalid ones, which rules already skip.

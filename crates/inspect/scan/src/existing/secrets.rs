@@ -132,7 +132,7 @@ impl ImportedSecrets {
         let written_name = if is_known {
             self.sources.as_ref().and_then(|sources| variable_at(sources, span, password))
         } else {
-            password.strip_prefix("${").and_then(|name| name.strip_suffix('}'))
+            password.strip_circumfix("${", '}')
         };
         // Prefer a name with `PASS`, and then a short one: of `REDIS_PASSWORD` and `REDIS_MASTER_PASSWORD`, the shorter
         // name fits both uses.

@@ -307,7 +307,7 @@ fn rule_names(example: &Example) -> Vec<&'static str> {
 #[test]
 fn the_examples_on_rule_pages_have_their_finding_until_they_are_fixed() {
     let rules: Vec<_> = Rule::offline().filter(|rule| !Example::failing(rule).is_spec()).collect();
-    assert!(!rules.is_empty());
+    assert_ne!(rules.len(), 0);
     for rule in rules {
         assert_eq!(rule_names(&Example::failing(rule)), [rule.name]);
         assert_eq!(rule_names(&Example::passing(rule)), [""; 0], "{}", rule.name);

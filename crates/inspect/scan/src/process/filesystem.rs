@@ -94,7 +94,7 @@ impl FileSystem {
         let (ancestor, entry) = found.ok_or(LookupError::NotMounted)?;
         match &entry.value {
             FileEntry::Repository(root) => {
-                let below = path.strip_prefix(ancestor).unwrap_or(&path);
+                let below = path.trim_prefix(ancestor);
                 Ok(Spanned::new(FileEntry::Repository(normalize(&root.join(below))), entry.span))
             }
             // Nothing is below a file, and everything in a `Directory` has an entry of its own.

@@ -60,8 +60,8 @@ pub(super) fn unexpanded_passwords(server: &ExistingServer, sources: &Sources) -
 /// What is in the data directory before the server starts.
 pub(super) fn placed_files(server: &ExistingServer, process: &Process) -> Vec<Spanned<PathBuf>> {
     let setting = server.last_line(&[DIR]).and_then(|(_, line)| line.args.first());
-    let dir = process.working_dir.join(setting.map(|dir| dir.to_string_lossy()).unwrap_or_default().as_ref());
-    let entries = process.files.entries_below(&dir).filter(|(name, _)| !name.as_os_str().is_empty());
+    let dir = process.working_dir.join(setting.map_or_default(|dir| dir.to_string_lossy()).as_ref());
+    let entries = process.files.entries_below(&dir).filter(|(name, _)| !name.is_empty());
     entries.take(MAX_PLACED_FILES).map(|(name, entry)| Spanned::new(dir.join(name), entry.span)).collect()
 }
 

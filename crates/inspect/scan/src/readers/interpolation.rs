@@ -110,11 +110,11 @@ impl Variables {
         if depth > MAX_DEPTH {
             return Err(LimitExceeded(span));
         }
-        let braced = reference.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+        let braced = reference.strip_circumfix("${", '}');
         let inner = braced.unwrap_or(&reference[1..]);
         let (name, modifier) = inner.split_at(name_length(inner));
         // For `${NAME:-default}`, this is `("-", "default")`. It is `None` for a name alone.
-        let operator_and_operand = modifier.strip_prefix(':').unwrap_or(modifier).split_at_checked(1);
+        let operator_and_operand = modifier.trim_prefix(':').split_at_checked(1);
 
         let value = self.values.get(name);
         // As in a shell, `:-` and `:+` treat an empty value as unset, and `-` and `+` do not.

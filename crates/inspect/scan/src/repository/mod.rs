@@ -53,7 +53,7 @@ impl Input {
         let mut others = Vec::new();
         for (path, spec) in specs.iter().zip(compiled) {
             if *path != own_path && path != file && reads(&spec.sources, file, reader) {
-                others.push(path.strip_prefix(&reader.roots()[0]).unwrap_or(path).to_owned());
+                others.push(path.trim_prefix(&reader.roots()[0]).to_owned());
             }
         }
         others

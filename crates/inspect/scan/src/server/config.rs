@@ -362,7 +362,7 @@ fn replace_unknown_hashes(line: MappedText) -> MappedText {
 /// Converts one `word` of `line`, and keeps the whitespace at its end. `None` if it is not an unknown hash.
 fn unknown_hash_as_password(line: &MappedText, word: &str, user: &str) -> Option<MappedText> {
     let (rule, space) = word.split_at(word.trim_end().len());
-    let variable = rule.strip_prefix("#${")?.strip_suffix('}')?;
+    let variable = rule.strip_circumfix("#${", '}')?;
     let rule = line.slice_ref(rule);
     if !rule.has(Provenance::Unknown) {
         return None;

@@ -92,7 +92,7 @@ fn add_sentinel_addresses(endpoint: &mut Endpoint, config: &ServerConfig) {
 
 /// The words of a setting. Empty if no line sets it.
 fn words(config: &ServerConfig, name: &str) -> Vec<String> {
-    config.entry(&SettingKey::setting(&config.target, name)).map(entry_words).unwrap_or_default()
+    config.entry(&SettingKey::setting(&config.target, name)).map_or_default(entry_words)
 }
 
 /// The words of an entry. A single argument is split at its spaces, because a line that the server refuses still shows

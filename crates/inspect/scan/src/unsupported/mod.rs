@@ -82,7 +82,7 @@ impl UnsupportedFormat {
             Self::Chart | Self::Terraform => path.parent(),
             _ => Some(path),
         };
-        unit.filter(|unit| !unit.as_os_str().is_empty()).unwrap_or(Path::new("."))
+        unit.filter(|unit| !unit.is_empty()).unwrap_or(Path::new("."))
     }
 
     /// How to get its servers checked.

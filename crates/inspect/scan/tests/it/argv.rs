@@ -1,5 +1,7 @@
 //! A server treats its arguments like the lines that we derive from them: it rejects both, or gets the same settings.
 
+use std::assert_matches;
+
 use cachewright_scan::Stack;
 use cachewright_test_servers::launch::Launch;
 use cachewright_test_servers::servers::{Engine, Server, Servers, Version, in_parallel};
@@ -44,7 +46,7 @@ fn arguments_have_the_effect_of_their_lines() {
         let mut differences: Vec<_> = outcomes.iter().filter(|(_, real, derived)| real != derived).collect();
         // These do not escape quotes, and refuse to start (valkey-io/valkey#2036). We read what the user meant.
         if server.engine == Engine::Valkey && (Version(8, 1, 0)..Version(8, 1, 2)).contains(&server.version) {
-            assert!(matches!(differences.remove(0), (args, None, Some(_)) if *args == QUOTED), "{server}");
+            assert_matches!(differences.remove(0), (args, None, Some(_)) if *args == QUOTED, "{server}");
         }
         assert!(differences.is_empty(), "{server}: {differences:?}");
     });

@@ -128,7 +128,7 @@ impl Ssh<'_> {
         let start = Instant::now();
         let output = Command::new("ssh").args(self.config_args()).args(["-G", "--", name]).output();
         tracing::debug!(elapsed = ?start.elapsed(), "ssh -G {name}");
-        let text = output.map(|output| lossy(&output.stdout)).unwrap_or_default();
+        let text = output.map_or_default(|output| lossy(&output.stdout));
         let lines = text.lines().filter(|line| match line.split_once(' ') {
             Some(("hostname", target)) => !target.eq_ignore_ascii_case(name),
             Some((option, _)) => HOST_OPTIONS.contains(&option),
@@ -312,7 +312,7 @@ impl SshHost {
 
     fn send(&self, bytes: &[u8]) -> Result<(), HostError> {
         let is_sent = lock(&self.requests).as_mut().is_some_and(|stdin| stdin.write_all(bytes).is_ok());
-        if is_sent { Ok(()) } else { Err(self.disconnected()) }
+        is_sent.ok_or_else(|| self.disconnected())
     }
 
     /// Calls a function of the script, and returns its output. The outer error is one of the connection.

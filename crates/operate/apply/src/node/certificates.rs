@@ -58,7 +58,7 @@ impl DeclaredNode<'_> {
             // Errors are ignored here, because `check_host` reports a file that is missing or unreadable.
             let text = host.run(self.service(), &["sh", "-c", PRINT_FILES, "sh", path]).unwrap_or_default();
             fault = fault.or_else(|| self.check_file(path, text.as_bytes()));
-            texts[*role as usize].extend(text.bytes().chain([b'\n']));
+            texts[*role as usize].extend(text.bytes().chain(*b"\n"));
         }
         // `may_be_foreign` means that our unit is not running. It loads its files when it starts, whatever it had before.
         let loaded =
@@ -146,7 +146,7 @@ impl DeclaredNode<'_> {
         let Some(certificate) = certificate else { return Ok(()) };
         let texts = [
             certificate.to_pem(),
-            client_certificate.as_ref().map(Certificate::to_pem).unwrap_or_default(),
+            client_certificate.as_ref().map_or_default(Certificate::to_pem),
             authorities.to_pem(),
         ];
         let mut files = Vec::new();

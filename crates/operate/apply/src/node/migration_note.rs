@@ -16,7 +16,7 @@ impl DeclaredNode<'_> {
     }
 
     pub(crate) fn migration_note(&self) -> String {
-        String::from_utf8_lossy(&self.read(&self.migration_note_path()).unwrap_or_default()).into_owned()
+        String::from_utf8_lossy_owned(self.read(&self.migration_note_path()).unwrap_or_default())
     }
 
     /// Whether an unfinished migration lets it load the data files of the other engine.

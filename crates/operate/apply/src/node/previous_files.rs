@@ -29,7 +29,7 @@ impl DeclaredNode<'_> {
 
     pub(crate) fn previous_files(&self, host: &dyn Host) -> Result<Option<PreviousFiles>, HostError> {
         let found = host.read(self.service(), &[&self.label_file("").path])?.pop().flatten();
-        let text = String::from_utf8_lossy(&found.unwrap_or_default()).into_owned();
+        let text = String::from_utf8_lossy_owned(found.unwrap_or_default());
         let fields = text.split_once('\n');
         Ok(fields.map(|(process, run)| PreviousFiles { process: process.to_owned(), run: run.to_owned() }))
     }

@@ -87,7 +87,7 @@ impl SecretSource for NodeSecrets {
 
 /// The variables that the drop-ins of a unit provide.
 fn parse_provided(from_unit: &ProvidedSecrets) -> Secrets {
-    let mut provided = from_unit.secrets_file.as_deref().map(parse).unwrap_or_default();
+    let mut provided = from_unit.secrets_file.as_deref().map_or_default(parse);
     for entry in EnvFile::parse(from_unit.environment.clone()).entries() {
         provided.insert(
             SecretRef::Env(entry.name.to_string_lossy().into_owned()),
@@ -259,7 +259,7 @@ impl NodeSecrets {
         let from_unit = host.provided_secrets(service, unit)?;
         self.provided = parse_provided(&from_unit);
         self.is_file_provided = from_unit.secrets_file.is_some();
-        self.history = working_file.map(|path| installation.read_history(path)).unwrap_or_default();
+        self.history = working_file.map_or_default(|path| installation.read_history(path));
         self.installed = self.history.current.clone();
         let as_root = Installation { service: &service.as_root(), ..*installation };
         self.admin_file = parse(&as_root.read(&host.admin_file(unit)).unwrap_or_default());

@@ -104,7 +104,7 @@ impl DeclaredNode<'_> {
 /// Empty if there is no such file.
 fn read_text(host: &dyn Host, service: &Service, path: &str) -> Result<String, HostError> {
     let bytes = host.read(service, &[path])?.pop().flatten().unwrap_or_default();
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(String::from_utf8_lossy_owned(bytes))
 }
 
 /// `None` for memcached, for which `apply` installs no secrets.

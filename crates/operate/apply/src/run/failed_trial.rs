@@ -63,7 +63,7 @@ impl Run<'_, Fleet<'_>> {
         if !self.is_approved() || !self.fleet.refresh() {
             return cause;
         }
-        let mut names = self.fleet.group(&group).map(returnable_replicas).unwrap_or_default();
+        let mut names = self.fleet.group(&group).map_or_default(returnable_replicas);
         if !names.contains(&name) {
             return cause;
         }

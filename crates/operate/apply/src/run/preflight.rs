@@ -49,7 +49,7 @@ pub(crate) fn preflight(fleet: &Fleet<'_>, steps: &[Step]) -> Result<(), Error> 
     if problems.is_empty() && !names.is_empty() {
         problems.extend(check_room(fleet, steps)?);
     }
-    if problems.is_empty() { Ok(()) } else { Err(Error::NotReady(problems.into_iter().collect())) }
+    problems.is_empty().ok_or_else(|| Error::NotReady(problems.into_iter().collect()))
 }
 
 /// The problems that would keep one node from starting.

@@ -97,7 +97,7 @@ fn remove_new_unit(
 /// Restores the files of all nodes after `name` has stopped right after its start, and starts that one as it was.
 pub(super) fn roll_back(fleet: &Fleet<'_>, step: &Step, name: &str) -> Rollback {
     let failed = fleet.declared(&step.group, name).and_then(|node| Some((node, node.host.as_deref()?)));
-    let log = failed.map(|(node, host)| log(fleet, node, host)).unwrap_or_default();
+    let log = failed.map_or_default(|(node, host)| log(fleet, node, host));
 
     let mut restored = Vec::new();
     // The nodes that still run in the unit on their old port. They never stopped, so they need no start.

@@ -8,6 +8,7 @@
 //! - `execute restart a2`: a step is carried out.
 //! - `read a1+a2 Full`: these members are read, at this [`Depth`].
 
+use std::assert_matches;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 
@@ -324,9 +325,7 @@ fn running(gauge: Gauge, value: u64) -> Sample {
 fn assert_gives_up_at(second: u64, samples: impl Fn(u64) -> Sample + 'static) {
     let stage = Stage::new();
     let result = sync_until(&stage, u64::MAX, samples);
-    assert!(
-        matches!(result, Err(Error::TimedOut { reason, .. }) if reason.problem == Problem::Set(SetProblem::Syncing))
-    );
+    assert_matches!(result, Err(Error::TimedOut { reason, .. }) if reason.problem == Problem::Set(SetProblem::Syncing));
     // The clock is scripted. The slack is for the time between two polls.
     assert!(stage.seconds().abs_diff(second) <= second / 50 + 1, "it gave up at {}s", stage.seconds());
     assert_eq!(stage.events(&["execute"]), ["execute restart a2"]);
@@ -344,12 +343,12 @@ fn nothing_runs_without_approval() {
     let stage = Stage::new();
     let mut script = Script::new(&stage, [harmless()]);
     script.answers = [false].into();
-    assert!(matches!(script.run(), Err(Error::Declined)));
+    assert_matches!(script.run(), Err(Error::Declined));
     // The risk of a later step stops the first one, before the question.
-    assert!(matches!(
+    assert_matches!(
         Script::new(&stage, [harmless(), risky(restart("a2"))]).run(),
         Err(Error::NotAccepted(_))
-    ));
+    );
     assert_eq!(stage.events(&["confirm", "execute"]), ["confirm 1"]);
 }
 
@@ -359,7 +358,7 @@ fn a_plan_that_grows_is_confirmed_again_if_clients_would_notice() {
     let mut script = Script::new(&stage, [restart("a2")]);
     script.endings = [Ending::Reveals(vec![harmless(), restart("b2"), switchover()])].into();
     script.answers = [true, false].into();
-    assert!(matches!(script.run(), Err(Error::Declined)));
+    assert_matches!(script.run(), Err(Error::Declined));
     assert_eq!(
         stage.events(&["confirm", "execute"]),
         ["confirm 1", "execute restart a2", "execute save-role a2", "execute restart b2", "confirm 1"]
@@ -396,8 +395,8 @@ fn a_step_gets_three_attempts_and_each_error_is_shown() {
 #[test]
 fn what_clients_notice_is_never_repeated() {
     for step in [restart("a2"), switchover()] {
-        assert!(matches!(attempt(&Stage::new(), step.clone(), [refused("no")]), (1, Some(_))));
-        assert!(matches!(attempt(&Stage::new(), step, [Ending::NoEffect]), (1, Some(_))));
+        assert_matches!(attempt(&Stage::new(), step.clone(), [refused("no")]), (1, Some(_)));
+        assert_matches!(attempt(&Stage::new(), step, [Ending::NoEffect]), (1, Some(_)));
     }
 }
 
@@ -434,7 +433,7 @@ fn a_lost_election_is_repeated_once_after_its_delay() {
         ["warn cache: waiting for 20s, because the other primaries did not elect a2"]
     );
     assert_eq!(stage.seconds(), 20);
-    assert!(matches!(attempt(&Stage::new(), switchover(), [not_elected(), not_elected()]), (2, Some(_))));
+    assert_matches!(attempt(&Stage::new(), switchover(), [not_elected(), not_elected()]), (2, Some(_)));
 }
 
 #[test]
@@ -454,7 +453,7 @@ fn another_run_stops_this_one_and_a_dead_one_makes_it_read_again() {
     let mut script = Script::new(&stage, [harmless()]);
     script.claims =
         [Ok(Claim { has_taken_over: true, unknown: Vec::new() }), Err(Error::Locked(String::new()))].into();
-    assert!(matches!(script.run(), Err(Error::Locked(_))));
+    assert_matches!(script.run(), Err(Error::Locked(_)));
     assert_eq!(stage.events(&["read", "execute"]), ["read everything", "read group Full"]);
 }
 
@@ -483,7 +482,7 @@ fn a_server_that_fails_while_another_is_polled_holds_up_the_next_step() {
         ("b1", 1..) => member.status = Status::Stopped,
         _ => {}
     });
-    assert!(matches!(script.run(), Err(Error::TimedOut { reason, .. }) if reason.node == "b1"));
+    assert_matches!(script.run(), Err(Error::TimedOut { reason, .. }) if reason.node == "b1");
     assert_eq!(stage.count("execute"), 0);
     assert_eq!(stage.events(&["read"]).last().unwrap(), "read everything");
 }
@@ -553,9 +552,7 @@ fn a_server_that_stops_after_its_restart_is_rolled_back_and_ends_the_run() {
                 member.status = Status::Stopped;
             }
         });
-        assert!(
-            matches!(script.run(), Err(Error::DidNotStart { is_running, .. }) if is_running == comes_back)
-        );
+        assert_matches!(script.run(), Err(Error::DidNotStart { is_running, .. }) if is_running == comes_back);
         assert_eq!(stage.events(&["execute", "undo", "finished"]), ["execute restart a2", "undo a2"]);
     }
 }

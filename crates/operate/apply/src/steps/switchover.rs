@@ -287,7 +287,7 @@ fn settle_old_primary(
         DataFormat::between(node.node.target().release(), release) == Some(DataFormat::Native);
     match config.map(PeerCredentials::for_replication) {
         Some(PeerCredentials { user, password: Some(password) }) if can_follow => {
-            let password = node.secrets.get(password.secret).map(|secret| secret.0).unwrap_or_default();
+            let password = node.secrets.get(password.secret).map_or_default(|secret| secret.0);
             let set_user =
                 words(&["CONFIG", "SET", MASTERUSER, user.map_or(DEFAULT_USER, |user| user.value)]);
             let set_password = [words(&["CONFIG", "SET", MASTERAUTH]), vec![password]].concat();

@@ -305,7 +305,7 @@ fn change_warnings(change: &Change, is_spec: bool) -> Vec<(ConcernKind, String)>
     if let Some(Action::Manual(instructions)) = &change.action
         && (is_spec || change.note.is_some())
     {
-        let note = change.note.as_ref().map_or(String::new(), |note| format!("; {note}"));
+        let note = change.note.as_ref().map_or_default(|note| format!("; {note}"));
         warnings.push((ConcernKind::Manual, format!("{instructions}{note}")));
     }
     warnings

@@ -201,6 +201,6 @@ impl UpgradePreview {
 
     /// What changes on the servers.
     pub fn diff(&self) -> Diff<'_> {
-        self.old.as_ref().map(|old| diff(old.as_diff_side(), self.new.as_diff_side())).unwrap_or_default()
+        self.old.as_ref().map_or_default(|old| diff(old.as_diff_side(), self.new.as_diff_side()))
     }
 }

@@ -191,7 +191,7 @@ impl<'a, 'm> Servers<'a, 'm> {
             has_former_sentinels: server.has_former_sentinels,
             has_unit: host.is_some(),
             other_spec: host.and_then(|host| host.other_spec.clone()),
-            backup_timer: host.map(|host| host.backup_timer.clone()).unwrap_or_default(),
+            backup_timer: host.map_or_default(|host| host.backup_timer.clone()),
             is_new: status == Status::Stopped && host.is_some_and(|host| host.is_new),
             // Only versions with `FAILOVER` report a failover state. A server that did not answer is assumed to have
             // it.
@@ -200,7 +200,7 @@ impl<'a, 'm> Servers<'a, 'm> {
             has_time_series: server.config().is_some_and(ServerConfig::has_time_series),
             data: server.data(),
             status,
-            ..server.node.as_ref().map(Member::declared).unwrap_or_default()
+            ..server.node.as_ref().map_or_default(Member::declared)
         };
 
         // A server that is not in the spec is judged against its successor: a declared node, which takes over its data.
@@ -450,7 +450,7 @@ fn compare_with_spec(member: &mut Member, model: &Model, server: &ObservedNode<'
     let keeps_data_dir = other_dir.is_none();
     if !server.may_leave_data_dir(node) {
         let root = host.and_then(|host| host.data_root.as_deref()).unwrap_or_default();
-        member.work.dir_to_keep = other_dir.map(|dir| dir.strip_prefix(root).unwrap_or(&dir).to_owned());
+        member.work.dir_to_keep = other_dir.map(|dir| dir.trim_prefix(root).to_owned());
     }
 
     // Old files in the data directory matter if the server is about to start on them: it is stopped, and no other unit

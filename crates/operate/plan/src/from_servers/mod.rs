@@ -548,7 +548,7 @@ impl<'m> ObservedNode<'m> {
             cannot_save: snapshot_fails || aof_fails,
             dropped_writes: count("unexpected_error_replies"),
             run_id: observed.run_id.clone(),
-            history: replication.map(|replication| replication.history.clone()).unwrap_or_default(),
+            history: replication.map_or_default(|replication| replication.history.clone()),
             offset: replication.and_then(|replication| replication.offset),
             // `second_repl_offset` is the first byte after the previous history.
             takeover_offset: observed

@@ -55,7 +55,7 @@ impl Planner<'_> {
         let selected = self.members(|member| member.is_selected).into_iter();
         let (names, dirs): (Vec<_>, Vec<_>) =
             selected.filter_map(|member| Some((member.name, member.work.dir_to_keep?))).unzip();
-        if names.is_empty() { Ok(()) } else { Err(self.block_all(names, Blocker::NewDataDir(dirs))) }
+        names.is_empty().ok_or_else(|| self.block_all(names, Blocker::NewDataDir(dirs)))
     }
 
     /// New servers can only copy the keys of one that leaves if we can read it. Otherwise they would start an empty

@@ -146,7 +146,7 @@ impl Group {
 
     /// Users may name a node as `node` or as `group/node`. Returns `node` for both.
     pub(crate) fn strip_group_name<'n>(&self, name: &'n str) -> &'n str {
-        name.strip_prefix(&format!("{}/", self.name)).unwrap_or(name)
+        name.trim_prefix(&format!("{}/", self.name))
     }
 
     /// If `primary` is only temporary, the running replica that gets the role back.

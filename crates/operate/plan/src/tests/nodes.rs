@@ -4,6 +4,8 @@
 //! order in `members`, and `watched` adds three sentinels. `outline` has a line for each step: the operation, the
 //! nodes, and each risk after a `!`.
 
+use std::assert_matches;
+
 use super::*;
 use crate::jobs::switchover::TargetError;
 use cachewright_live::SetProblem;
@@ -121,7 +123,7 @@ fn the_target_of_a_failover_has_the_best_priority_or_is_named() {
     group.members[2].wanted_priority = 200;
     assert_eq!(group.failover_target(None), Ok("c".to_owned()));
     assert_eq!(group.failover_target(Some("cache/b")), Ok("b".to_owned()));
-    assert!(matches!(group.failover_target(Some("x")), Err(TargetError::Unknown(..))));
+    assert_matches!(group.failover_target(Some("x")), Err(TargetError::Unknown(..)));
     let mut group = watched(group);
     assert_eq!(group.failover_target(Some("b")), Err(TargetError::NeverPromoted("b".to_owned())));
     group.members[2].status = Status::Stopped;

@@ -1,5 +1,7 @@
 //! A primary that someone else runs, here always `x`. The helpers are in `tests.rs`.
 
+use std::assert_matches;
+
 use super::*;
 
 /// `a`, `b` and `c` replicate from `x`, which the spec does not name.
@@ -28,7 +30,7 @@ fn a_standby_restarts_without_a_switchover_and_is_never_promoted() {
     }
     assert_eq!(steps(&group), []);
     assert_eq!(group.promotion_goal(None), None);
-    assert!(matches!(group.check(group.health(), &[]).unwrap_err().problem, Problem::NoOutsideLink(_)));
+    assert_matches!(group.check(group.health(), &[]).unwrap_err().problem, Problem::NoOutsideLink(_));
 }
 
 #[test]
@@ -70,7 +72,7 @@ fn a_cut_over_waits_for_all_keys_and_for_stopped_servers() {
 fn a_login_that_fails_is_no_reason_to_cut_over_without_it() {
     let mut group = before_cut_over();
     group.members[3].status = Status::Unresponsive("wrong password".to_owned());
-    assert!(matches!(first_operation(&group), Operation::Manual(Blocker::UnreadOutsidePrimary(_))));
+    assert_matches!(first_operation(&group), Operation::Manual(Blocker::UnreadOutsidePrimary(_)));
 }
 
 /// The `--accept` of a cut-over must not cover a server that has never got the keys.

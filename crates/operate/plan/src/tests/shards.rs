@@ -4,6 +4,8 @@
 //! others to the second. `with_replica` takes the names of the replica and of its primary. `outline` has a line for
 //! each step: the operation, the nodes, and each risk after a `!`.
 
+use std::assert_matches;
+
 use super::*;
 
 fn state(member: &mut Member) -> &mut ClusterState {
@@ -155,7 +157,7 @@ fn on_three_hosts() -> Group {
 fn gathered_primaries_are_announced_and_only_spread_if_nodes_leave() {
     let mut groups = [on_three_hosts()];
     let vacate = plan(&groups, &Goal::Vacate { host: "1".to_owned() });
-    assert!(matches!(vacate[0].remarks[..], [Remark::SinglePointOfFailure { .. }]));
+    assert_matches!(vacate[0].remarks[..], [Remark::SinglePointOfFailure { .. }]);
     crate::simulate::simulate(&mut groups, &vacate[0]);
     let [group] = groups;
     assert_eq!(steps(&group), []);

@@ -3,6 +3,8 @@
 //! `described` gives each step as the user sees it. `lines` gives its operation, its nodes, and each risk after a `!`.
 //! Updates that may lock someone out go to the replica first, so their nodes are `b, a`.
 
+use std::assert_matches;
+
 use cachewright_compile::example::compile_example;
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_live::{Error, NodeState};
@@ -208,7 +210,7 @@ fn an_internal_password_changes_on_all_nodes_or_on_none() {
 #[test]
 fn another_version_is_irreversible_or_refused_if_the_data_format_differs() {
     assert_eq!(lines(&edit("7.2", "8.0"))[1..4], ["snapshot a", "snapshot b", "restart b !irreversible"]);
-    assert!(matches!(edit("7.2", "7.0")[0].operation, Operation::Manual(Blocker::IncompatibleData { .. })));
+    assert_matches!(edit("7.2", "7.0")[0].operation, Operation::Manual(Blocker::IncompatibleData { .. }));
 }
 
 #[test]
@@ -296,8 +298,8 @@ fn a_server_only_counts_as_stopped_if_its_unit_is() {
     assert_eq!(status(refused(), UnitState::Stopped), Status::Stopped);
     assert_eq!(status(refused(), UnitState::Changing), Status::Busy(Activity::StartingOrStopping));
     assert_eq!(status(Error::Loading(String::new()), UnitState::Active), Status::Busy(Activity::Loading));
-    assert!(matches!(status(refused(), UnitState::Active), Status::Unresponsive(_)));
-    assert!(matches!(status(Error::Timeout, UnitState::Stopped), Status::Unresponsive(_)));
+    assert_matches!(status(refused(), UnitState::Active), Status::Unresponsive(_));
+    assert_matches!(status(Error::Timeout, UnitState::Stopped), Status::Unresponsive(_));
 }
 
 #[test]

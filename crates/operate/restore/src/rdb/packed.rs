@@ -63,7 +63,7 @@ pub(super) fn check_intset(mut input: &[u8]) -> Result<(), ReadError> {
     let width = u64::from(u32::from_le_bytes(input.array()?));
     let count = u64::from(u32::from_le_bytes(input.array()?));
     let is_valid = matches!(width, 2 | 4 | 8) && width * count == input.remaining();
-    if is_valid { Ok(()) } else { Err(ReadError::Damaged("intset")) }
+    is_valid.ok_or(ReadError::Damaged("intset"))
 }
 
 pub(super) fn ziplist_entries(mut input: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {

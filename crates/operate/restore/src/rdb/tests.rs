@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 
 /// A file with these records, and a checksum.
@@ -66,5 +68,5 @@ fn a_dump_of_an_unknown_type_is_passed_on_unchanged() {
     let mut payload = b"\x63anything".to_vec();
     writer::push_footer(&mut payload, Format(20));
     let converted = Value::from_payload(&payload).unwrap().convert(Format(14), 0).unwrap();
-    assert!(matches!(converted, Converted::Value(value) if value.payload() == payload));
+    assert_matches!(converted, Converted::Value(value) if value.payload() == payload);
 }

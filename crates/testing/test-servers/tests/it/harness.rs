@@ -1,5 +1,6 @@
 //! Tests the harness itself on every available server, because the other tests depend on it.
 
+use std::assert_matches;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -204,7 +205,7 @@ fn the_probe_distinguishes_good_and_bad_lines() {
         assert_eq!(unknown.is_accepted(), is_kept, "{server}: {unknown:?}");
         // A tested line must not be mistaken for the identical invalid line that the probe appends.
         let own = probe::file(server, &["rdbcompression ?", "hz 10"]);
-        assert!(matches!(own, ParseResult::Rejected { line: 1, .. }), "{server}: {own:?}");
+        assert_matches!(own, ParseResult::Rejected { line: 1, .. }, "{server}: {own:?}");
     }
 }
 

@@ -56,7 +56,7 @@ fn addresses(value: &ConfigValue) -> Option<Vec<String>> {
 }
 
 fn canonical_address(address: &[u8]) -> String {
-    match address.strip_prefix(b"-").unwrap_or(address) {
+    match address.trim_prefix(b"-") {
         b"*" => "0.0.0.0".to_owned(),
         b"::*" => "::".to_owned(),
         other => String::from_utf8_lossy(other).into_owned(),

@@ -165,7 +165,7 @@ mod tests {
             let [old, new] = [old, new]
                 .map(|text| ConfigValue::Known(Value::Addresses(text.split(' ').map(Vec::from).collect())));
             setting_hazard(NodeKind::Server, &SettingKey::Setting("bind".to_owned()), &old, &new)
-                .map_or_else(Vec::new, |hazard| hazard.risks)
+                .map_or_default(|hazard| hazard.risks)
         };
         assert_eq!(risk("127.0.0.1", "* -::*"), [Risk::Exposure]);
         assert_eq!(risk("127.0.0.1", "10.0.0.1 127.0.0.1"), [Risk::Exposure]);
@@ -197,9 +197,8 @@ mod tests {
 
     #[test]
     fn each_way_to_weaken_tls_exposes_a_server() {
-        let risks = |setting, old, new| {
-            hazard_on_redis(setting, old, new).map(|hazard| hazard.risks).unwrap_or_default()
-        };
+        let risks =
+            |setting, old, new| hazard_on_redis(setting, old, new).map_or_default(|hazard| hazard.risks);
         for (setting, strong, weak) in [
             ("tls-port", "6379", "0"),
             ("port", "0", "6379"),

@@ -83,6 +83,6 @@ mod tests {
         let observed = Observed { run_id: known[0].run_id.clone(), ..Observed::default() };
         let same = SetMember { observed: Some(&observed), ..member("10.0.0.1", 7000) };
         assert_eq!(matches(&known, vec![member("cache-a", 7000), same]).matched, [(&known[0], 1)]);
-        assert!(matches(&known, vec![member("cache-a", 7000), member("10.0.0.1", 7000)]).matched.is_empty());
+        assert_eq!(matches(&known, vec![member("cache-a", 7000), member("10.0.0.1", 7000)]).matched, []);
     }
 }

@@ -80,7 +80,7 @@ fn obstacle() -> Obstacle {
 }
 
 fn holds_if(is_true: bool) -> Condition {
-    if is_true { Ok(()) } else { Err(obstacle().certain()) }
+    is_true.ok_or_else(|| obstacle().certain())
 }
 
 /// All combinations of two values for each field.

@@ -402,7 +402,7 @@ fn lower_sentinel(
 
     let host = &lowering.hosts[bare.host.0];
     derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid);
-    let platform = spec.platform.map(|platform| platform.value).unwrap_or_default();
+    let platform = spec.platform.map_or_default(|platform| platform.value);
     let is_plain = platform.has_plain_files();
     let mut data_dir = declared_data_dir(bare, host, platform, &spec.nodes, spec.data_dir.as_ref());
     if data_dir.is_none() && !is_plain {

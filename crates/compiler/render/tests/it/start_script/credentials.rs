@@ -105,8 +105,8 @@ impl Unit {
             command.uid(user).gid(user);
         }
         let output = command.output().unwrap();
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
-        if output.status.success() { Ok(()) } else { Err(printed) }
+        let printed = String::from_utf8_lossy_owned(output.stderr);
+        output.status.success().ok_or(printed)
     }
 }
 

@@ -69,7 +69,7 @@ impl Testbed {
     fn check(&self) -> String {
         let output =
             self.script.command(&["--check", self.server.binary.to_str().unwrap()]).output().unwrap();
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let printed = String::from_utf8_lossy_owned(output.stderr);
         assert_eq!(
             output.status.success(),
             printed.is_empty() || printed.contains("there is no AOF yet"),

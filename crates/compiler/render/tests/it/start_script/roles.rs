@@ -100,11 +100,11 @@ fn existing_data_requires_an_explicit_role() {
             script.environment.clear();
             script.set_env("CACHEWRIGHT_ROLE", "primary");
             script.prepare();
-            assert!(role(&script).is_empty());
+            assert_eq!(role(&script), [""; 0]);
             // `CACHEWRIGHT_ROLE` is ignored once redis.conf exists in the data directory.
             script.set_env("CACHEWRIGHT_ROLE", "replica");
             roll_out_change(&script, 9);
-            assert!(role(&script).is_empty());
+            assert_eq!(role(&script), [""; 0]);
         }
 
         // `CACHEWRIGHT_ADOPT` takes the role from the server's previous configuration file.
@@ -146,7 +146,7 @@ fn other_topologies_have_no_initial_role() {
         let data = script.data_dir.join("dump.rdb");
         write(&data, b"REDIS", 0o600);
         script.prepare();
-        assert!(role(&script).is_empty());
+        assert_eq!(role(&script), [""; 0]);
     }
 }
 
@@ -164,7 +164,7 @@ fn the_role_survives_a_change_of_engine() {
         let valkey = SPEC.replace("[redis.", "[valkey.").replace("\"7.0\"", "\"8.0\"");
         script.roll_out(&valkey, "cache", "b");
         script.prepare();
-        assert!(script.directive_values("valkey.conf", "replicaof").is_empty());
+        assert_eq!(script.directive_values("valkey.conf", "replicaof"), [b""; 0]);
         assert!(!script.data_dir.join("redis.conf").exists());
         // And back, with the changes made in between.
         let text = format!("{}replicaof 10.0.0.5 1\n", script.read_data_file("valkey.conf"));

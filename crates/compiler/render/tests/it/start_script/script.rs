@@ -53,7 +53,7 @@ impl StartScript {
         };
         script.roll_out(spec, dir, node);
         let text = std::fs::read_to_string(script.rendered_dir.join("start.vars")).unwrap();
-        let data = text.lines().find_map(|line| line.strip_prefix("data='")?.strip_suffix('\''));
+        let data = text.lines().find_map(|line| line.strip_circumfix("data='", '\''));
         script.data_dir = PathBuf::from(data.unwrap());
         script
     }
@@ -99,7 +99,7 @@ impl StartScript {
     pub(crate) fn assert_fails(&self, reason: &str) {
         let before = dir_contents(&self.data_dir);
         let output = self.run();
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let printed = String::from_utf8_lossy_owned(output.stderr);
         assert_eq!(output.status.code(), Some(1), "{:?}: {printed}", self.shell);
         assert!(
             printed.contains(reason) && printed.lines().count() == 1,
@@ -132,7 +132,7 @@ impl StartScript {
     }
 
     pub(crate) fn read_data_file(&self, file: &str) -> String {
-        String::from_utf8_lossy(&std::fs::read(self.data_dir.join(file)).unwrap()).into_owned()
+        String::from_utf8_lossy_owned(std::fs::read(self.data_dir.join(file)).unwrap())
     }
 
     /// The arguments of every line of a directive in a working file.

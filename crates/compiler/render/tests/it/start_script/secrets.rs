@@ -304,7 +304,7 @@ fn secrets_are_not_leaked() {
         let path = format!("{}:/usr/bin:/bin", bin.display());
         let output = script.command(&["server", "--port", "1"]).env("PATH", path).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        let seen = String::from_utf8_lossy(&std::fs::read(&log).unwrap()).into_owned();
+        let seen = String::from_utf8_lossy_owned(std::fs::read(&log).unwrap());
         let working = script.data_dir.join("redis.conf");
         assert!(seen.contains(&format!("{}\n--port\n1\n", working.display())), "{seen}");
         for ran in ["sha256sum", "awk", "mv", "server"] {

@@ -104,7 +104,7 @@ fn the_ways_out_in_a_directory_of_its_own_lose_no_file() {
         add_files(&script, &["dump.rdb", "it's new"]);
         // `follow_advice` runs the command with this word that start.sh suggests when it refuses.
         script.follow_advice("CACHEWRIGHT_ROLE");
-        assert!(script.directive_values("redis.conf", "replicaof").is_empty());
+        assert_eq!(script.directive_values("redis.conf", "replicaof"), [b""; 0]);
 
         script.roll_out(&spec(false, "dbfilename = \"it's new\""), "cache", "b");
         script.follow_advice("mv");

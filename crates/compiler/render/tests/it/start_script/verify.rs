@@ -123,7 +123,7 @@ pub(crate) fn same_settings(
             errors.push(format!("{name} is {:?} instead of {:?}", found.get(name), expected.get(name)));
         }
     }
-    if errors.is_empty() { Ok(()) } else { Err(errors.join(", ")) }
+    errors.is_empty().ok_or_else(|| errors.join(", "))
 }
 
 /// Checks that the server replicates from `primary_port`, or is a primary if that is `None`.
@@ -180,5 +180,5 @@ pub(crate) fn file_modes(testbed: &Testbed, index: usize) -> Outcome {
     if !testbed.working_file(index).is_file() {
         errors.push("no working file".into());
     }
-    if errors.is_empty() { Ok(()) } else { Err(errors.join(", ")) }
+    errors.is_empty().ok_or_else(|| errors.join(", "))
 }

@@ -154,6 +154,8 @@ fn to_word(arg: &Arg) -> Word {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -197,7 +199,7 @@ mod tests {
     fn two_spaces_before_the_name_make_it_empty() {
         let file = AclFile::parse("user  alice on");
         let (_, user) = file.users().next().unwrap();
-        assert!(user.name.value.is_empty());
+        assert_eq!(user.name.value, b"");
         assert_eq!(file.bytes(user.rules.errors[0].span), b"alice");
     }
 
@@ -207,7 +209,7 @@ mod tests {
         let rules = &file.users().next().unwrap().1.rules;
         assert_eq!(rules.rules[0].rule, AclRule::On);
         assert_eq!(rules.errors[0].kind, SyntaxErrorKind::AclBlank);
-        assert!(matches!(&rules.rules[1].rule, AclRule::Selector(inner) if inner.len() == 2));
+        assert_matches!(&rules.rules[1].rule, AclRule::Selector(inner) if inner.len() == 2);
         // `+get)` is then a separate rule for an unknown command.
         assert_eq!(syntax_errors("user a \t(~a +get)"), [SyntaxErrorKind::AclUnknownRule]);
         assert_eq!(syntax_errors("user a (~a)\t on"), [SyntaxErrorKind::AclUnclosedSelector]);

@@ -117,6 +117,8 @@ impl ParsedAclRules {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use proptest::prelude::*;
 
     use super::*;
@@ -133,7 +135,7 @@ mod tests {
         let read = read_rules(text);
         let sources: Vec<_> = read.rules.iter().map(|rule| &text[rule.span.range()]).collect();
         assert_eq!(sources, ["~session:*", "+@read", "-@dangerous"]);
-        assert!(read.errors.is_empty());
+        assert_eq!(read.errors, []);
     }
 
     #[test]
@@ -177,7 +179,7 @@ mod tests {
     fn unbalanced_quotes_empty_a_selector() {
         let read = read_rules(r#"(~"it's" +get)"#);
         let AclRule::Selector(rules) = &read.rules[0].rule else { panic!("no selector") };
-        assert!(matches!(&rules[0], AclRule::KeyPattern { pattern, .. } if pattern == b"it's"));
+        assert_matches!(&rules[0], AclRule::KeyPattern { pattern, .. } if pattern == b"it's");
         assert_eq!(syntax_errors("(~it's +get)"), [(SyntaxErrorKind::AclSelectorQuotes, "(~it's +get)")]);
     }
 

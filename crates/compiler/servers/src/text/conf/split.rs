@@ -216,7 +216,7 @@ mod tests {
     fn vertical_tab_and_form_feed_are_whitespace_only_before_arguments() {
         assert_eq!(values(b"a\x0bb \x0cc"), [&b"a\x0bb"[..], b"c"]);
         assert_eq!(values(b"\"a\"\x0bb"), [b"a", b"b"]);
-        assert!(values(b" \x0b\x0c").is_empty());
+        assert_eq!(values(b" \x0b\x0c"), [b""; 0]);
     }
 
     #[test]

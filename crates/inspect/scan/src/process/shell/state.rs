@@ -137,7 +137,7 @@ impl<'a, 'files> Interpreter<'a, 'files> {
         loader: &'a mut Loader<'files>,
     ) -> Self {
         let Process { args, env, files, working_dir, unknowns } = process;
-        let span = args.first().map(MappedText::span).unwrap_or_default();
+        let span = args.first().map_or_default(MappedText::span);
         let mut scope = Scope { unread_source: env.unread_source, ..Scope::default() };
         let values =
             [from_file_system(MappedText::derived(working_dir.to_string_lossy(), span), loader)].into();
@@ -285,8 +285,7 @@ impl<'a, 'files> Interpreter<'a, 'files> {
                 _ => _ = env.variables.remove(&**name),
             }
         }
-        let working_dir =
-            env.variables.remove("PWD").map(|dir| dir.value.as_str().into()).unwrap_or_default();
+        let working_dir = env.variables.remove("PWD").map_or_default(|dir| dir.value.as_str().into());
         Process {
             args,
             env,

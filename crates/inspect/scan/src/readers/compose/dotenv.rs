@@ -48,7 +48,7 @@ pub(super) fn parse(text: &str) -> Vec<(&str, String)> {
     let mut rest = text.trim_start_matches('\u{feff}').trim_start();
     let mut entries = Vec::new();
     while !rest.is_empty() {
-        rest = rest.strip_prefix("export ").unwrap_or(rest);
+        rest = rest.trim_prefix("export ");
         let (name, tail) = rest.split_at(rest.find(['=', ':', '\n']).unwrap_or(rest.len()));
         if name.starts_with('#') {
             let (_, next_lines) = tail.split_once('\n').unwrap_or_default();

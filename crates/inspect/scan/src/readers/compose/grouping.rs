@@ -36,7 +36,7 @@ pub(crate) fn compose_projects(files: &[(&Path, &str)]) -> Vec<Vec<usize>> {
     }
     let names: Vec<ServiceNames> = files.iter().map(|(_, text)| ServiceNames::parse(text)).collect();
     let default = files.iter().position(|(path, _)| is_default_compose_file(path));
-    let candidates = default.map(|default| override_files(files[default].0)).unwrap_or_default();
+    let candidates = default.map_or_default(|default| override_files(files[default].0));
     let default_override = candidates.iter().find_map(|name| files.iter().position(|(path, _)| path == name));
 
     // Later entries replace earlier ones, so the default file wins, and after it the first that defines a service.

@@ -5,7 +5,6 @@
 //! `LimitExceeded` once that is spent.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -316,7 +315,7 @@ fn without_passwords_in_facts(service: &Yaml) -> Yaml {
         if FOR_PROCESSES.contains(&key.as_str()) {
             return (key.clone(), value.clone());
         }
-        let Ok(value) = value.try_map_scalars::<Infallible>(&|text| Ok(without_numeric_passwords(text)));
+        let Ok(value) = value.try_map_scalars::<!>(&|text| Ok(without_numeric_passwords(text)));
         (key.clone(), value)
     });
     service.with_value(YamlValue::Mapping(entries.collect()))

@@ -67,7 +67,7 @@ impl Destination {
         let path = normalize(&Path::new("/").join(source.as_str()));
         let mut entries = Entries::new();
         if let Some(files) = files {
-            for (name, entry) in files.entries_below(&path).filter(|(name, _)| !name.as_os_str().is_empty()) {
+            for (name, entry) in files.entries_below(&path).filter(|(name, _)| !name.is_empty()) {
                 entries.push((self.path.join(name), entry.value.clone()));
             }
             if let Ok(entry) = files.lookup(&path) {

@@ -52,7 +52,7 @@ fn read_release(
     let chart = entry["chart"].text()?;
     let alias = chart.split('/').next();
     let repository = items(documents, "repositories").find(|repository| repository["name"].as_str() == alias);
-    let url = repository.map(|repository| repository["url"].clone()).unwrap_or_default();
+    let url = repository.map_or_default(|repository| repository["url"].clone());
 
     let mut release = Release::new(entry["name"].text()?, chart, &url, &entry["version"]);
     release.namespace = entry["namespace"].as_str().map(str::to_owned);

@@ -56,9 +56,7 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     environment.add_filter("number", |value: &Value, default: u32| {
         ChartValue::of(value).and_then(ChartValue::number).unwrap_or(default)
     });
-    environment.add_filter("names", |value: &Value| {
-        ChartValue::of(value).map(ChartValue::names).unwrap_or_default()
-    });
+    environment.add_filter("names", |value: &Value| ChartValue::of(value).map_or_default(ChartValue::names));
     environment.add_filter("lookup", |value: &Value, map: &Value| {
         ChartValue::of(value).and_then(|value| value.lookup(map))
     });
@@ -215,7 +213,7 @@ impl Rendering {
         if let Some(section) = ChartValue::of(section) {
             self.read().extend(["registry", "repository", "tag", "digest"].map(|key| section.path_of(key)));
         }
-        let section = ChartValue::of(section).map(|section| section.yaml.clone()).unwrap_or_default();
+        let section = ChartValue::of(section).map_or_default(|section| section.yaml.clone());
         let given = |yaml: &Yaml| non_empty_text(yaml).map(mark_placeholders);
         let release = self.release().clone();
         let registry =

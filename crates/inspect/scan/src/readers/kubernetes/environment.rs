@@ -99,7 +99,7 @@ impl Pod<'_> {
         match path {
             "metadata.name" => self.name.clone(),
             "metadata.namespace" => Some(self.workload.namespace_or_default().to_owned()),
-            _ => self.label(path.strip_prefix("metadata.labels['")?.strip_suffix("']")?),
+            _ => self.label(path.strip_circumfix("metadata.labels['", "']")?),
         }
     }
 

@@ -3,7 +3,6 @@
 //! A release is a chart with its values. Later values override earlier ones, so each function adds them in the order in which
 //! its tool does. Values that we cannot read are recorded as *unknowns* of the release.
 
-use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::MappedText;
@@ -226,7 +225,7 @@ fn generated_applications(spec: &Yaml, manifests: &Manifests) -> Vec<Yaml> {
 fn fill_in(template: &Yaml, element: &Yaml, manifests: &Manifests) -> Yaml {
     let field =
         |name: &str| element[name].text().filter(|value| manifests.budget.add_bytes(value.len())).cloned();
-    let Ok(filled) = template.try_map_scalars::<Infallible>(&|text| Ok(fill_placeholders(text, field)));
+    let Ok(filled) = template.try_map_scalars::<!>(&|text| Ok(fill_placeholders(text, field)));
     filled
 }
 

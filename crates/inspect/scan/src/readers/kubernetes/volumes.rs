@@ -81,7 +81,7 @@ impl<'a> Volumes<'a> {
                 }
                 // A file on a persistent volume comes from an init container, so it keeps the span of the command that
                 // wrote it.
-                let is_written = volume.storage == Storage::Persistent && !name.as_os_str().is_empty();
+                let is_written = volume.storage == Storage::Persistent && !name.is_empty();
                 container.files.insert(
                     &path.join(name),
                     entry.value.clone(),

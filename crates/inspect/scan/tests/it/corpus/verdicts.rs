@@ -40,7 +40,7 @@ fn apply_recording_edits(mut bytes: Vec<u8>) -> ConfDoc {
 
 fn first_error(verdict: &ConfVerdict) -> Option<(usize, String)> {
     match verdict.first_rejection() {
-        Some(line) => Some((line.line, line.problem.as_ref().map(ToString::to_string).unwrap_or_default())),
+        Some(line) => Some((line.line, line.problem.as_ref().map_or_default(ToString::to_string))),
         None if verdict.startup_errors.is_empty() => None,
         None => Some((0, format!("{:?}", verdict.startup_errors))),
     }

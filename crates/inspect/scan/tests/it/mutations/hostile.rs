@@ -65,7 +65,7 @@ fn random_text_is_rejected_without_panic() {
     }
     for _ in 0..200 {
         let bytes: Vec<u8> = (0..random.below(400)).map(|_| random.next().to_le_bytes()[0]).collect();
-        compile_text(String::from_utf8_lossy(&bytes).into_owned());
+        compile_text(String::from_utf8_lossy_owned(bytes));
     }
 }
 

@@ -162,8 +162,7 @@ impl Migration {
                     Protocol::Redis => None,
                     Protocol::Valkey => self.protocol.failure(self.target.client())?,
                 };
-                let details =
-                    on_target.map(|reason| format!(" The target reports: {reason}")).unwrap_or_default();
+                let details = on_target.map_or_default(|reason| format!(" The target reports: {reason}"));
                 return Err(StepError::MigrationFailed(reason + &details));
             }
 

@@ -190,6 +190,6 @@ mod tests {
         let names = |run: &[(char, u64)]| run.iter().map(|(name, _)| name).collect::<String>();
         let runs: Vec<String> = split_by_weight(&items, 10).into_iter().map(names).collect();
         assert_eq!(runs, ["ab", "c", "d", "ef"]);
-        assert!(split_by_weight::<char>(&[], 10).is_empty());
+        assert_eq!(split_by_weight::<char>(&[], 10), [&[]; 0]);
     }
 }
