@@ -7,7 +7,6 @@
 
 use cachewright_diagnostic::output::{HumanOptions, human};
 use cachewright_import::import;
-use cachewright_model::spec::Date;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::check_stack;
 
@@ -19,7 +18,7 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
         return;
     }
     let release = "7.4".parse().ok();
-    let today = Date { year: 2026, month: 1, day: 1 };
+    let today = time::macros::date!(2026 - 01 - 01);
     let checked = check_stack(&stack, release, today);
     for span in checked.diagnostics.iter().filter_map(|diagnostic| diagnostic.span()) {
         let text = &checked.sources.get(span.source).text;

@@ -6,6 +6,8 @@
 use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 
+use anstream::AutoStream;
+use anstream::stream::RawStream;
 use cachewright_compile::Compiled;
 use cachewright_diagnostic::escape::{has_ci_command, sanitize_output};
 use cachewright_diagnostic::output::{HumanOptions, human};
@@ -50,20 +52,19 @@ impl Output {
 
     /// Whether to use colours on standard output.
     pub(super) fn stdout_uses_color(&self) -> bool {
-        self.use_color(io::stdout().is_terminal())
+        self.use_color(&io::stdout())
     }
 
     /// Whether to use colours on standard error.
     pub(super) fn stderr_uses_color(&self) -> bool {
-        self.use_color(io::stderr().is_terminal())
+        self.use_color(&io::stderr())
     }
 
-    fn use_color(&self, terminal: bool) -> bool {
-        let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+    fn use_color(&self, stream: &impl RawStream) -> bool {
         match self.color {
             ColorChoice::Always => true,
             ColorChoice::Never => false,
-            ColorChoice::Auto => terminal && !no_color,
+            ColorChoice::Auto => AutoStream::choice(stream) != anstream::ColorChoice::Never,
         }
     }
 

@@ -315,24 +315,22 @@ fn a_closed_pipe_does_not_panic() {
     }
 }
 
-/// Whether `check` prints escape sequences with these global arguments and this value of `NO_COLOR`.
-fn is_colored(spec: &Path, args: &[&str], no_color: Option<&str>) -> bool {
+/// Whether `check` prints escape sequences with these global arguments, and with these variables set to 1.
+fn is_colored(spec: &Path, args: &[&str], variables: &[&str]) -> bool {
     let mut command = cachewright();
-    command.args(args).arg("check").arg(spec);
-    if let Some(value) = no_color {
-        command.env("NO_COLOR", value);
-    }
+    command.args(args).arg("check").arg(spec).envs(variables.iter().map(|name| (name, "1")));
     capture(&mut command).out.contains('\u{1b}')
 }
 
 #[test]
 fn colour_can_be_chosen() {
     let (_dir, wrong) = spec_dir(&VALID_SPEC.replace("7.2", "5.0"));
-    assert!(!is_colored(&wrong, &[], None), "the output is not a terminal");
-    assert!(is_colored(&wrong, &["--color", "always"], None));
-    assert!(is_colored(&wrong, &["--color", "always"], Some("1")), "arguments take precedence");
-    assert!(!is_colored(&wrong, &["--color", "never"], None));
-    assert!(!is_colored(&wrong, &["--color", "auto"], Some("1")));
+    assert!(!is_colored(&wrong, &[], &[]), "the output is not a terminal");
+    assert!(is_colored(&wrong, &["--color", "always"], &[]));
+    assert!(is_colored(&wrong, &["--color", "always"], &["NO_COLOR"]), "arguments take precedence");
+    assert!(!is_colored(&wrong, &["--color", "never"], &[]));
+    assert!(is_colored(&wrong, &[], &["CLICOLOR_FORCE"]));
+    assert!(!is_colored(&wrong, &["--color", "auto"], &["CLICOLOR_FORCE", "NO_COLOR"]));
 }
 
 /// Asserts that the output has no terminal control sequences, and no GitHub Actions workflow commands other than the

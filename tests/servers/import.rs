@@ -27,7 +27,7 @@ use cachewright_test_servers::tools::run_successfully;
 
 use crate::support::cli::{cachewright, stdout_and_stderr};
 
-const TODAY: Date = Date { year: 2026, month: 12, day: 1 };
+const TODAY: Date = time::macros::date!(2026 - 12 - 01);
 
 /// Settings that belong to the machine, or that need files and servers that are not here.
 const HOST_SETTINGS: [&str; 24] = [

@@ -50,7 +50,11 @@ fn in_ordinary_shell(program: &Path) -> Command {
     let mut command = Command::new("/bin/sh");
     command.args(["-c", script]).arg(program);
     command.env("LANG", MISSING_LOCALE).env_remove("LC_ALL").env_remove("LC_COLLATE");
-    command.env_remove("NO_COLOR").env_remove("REDISCLI_AUTH").stdin(Stdio::null());
+    command
+        .env_remove("NO_COLOR")
+        .env_remove("CLICOLOR_FORCE")
+        .env_remove("REDISCLI_AUTH")
+        .stdin(Stdio::null());
     command
 }
 

@@ -12,10 +12,10 @@ use cachewright_files::{read_cli_file, write_atomic};
 use super::super::exit::Exit;
 use super::super::output::Output;
 use super::DriftArgs;
-use crate::cli::clock::days_from_today;
+use crate::cli::clock::today;
 
 /// How long a new entry of a baseline is accepted.
-const DEFAULT_VALIDITY_DAYS: i64 = 90;
+const DEFAULT_VALIDITY: time::Duration = time::Duration::days(90);
 
 /// Why a run ends before any server is queried.
 #[derive(Debug)]
@@ -73,7 +73,7 @@ pub(super) fn write(
         report.model,
         report.nodes,
         report.deny_expected,
-        days_from_today(DEFAULT_VALIDITY_DAYS),
+        today() + DEFAULT_VALIDITY,
     );
     write_atomic(path, baseline.text.as_bytes(), 0o644)?;
     let mut line = format!("{} accepts {}", path.display(), pluralize(baseline.differences, "difference"));

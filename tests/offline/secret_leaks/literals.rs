@@ -11,7 +11,6 @@ use std::path::Path;
 use cachewright_compile::Compiled;
 use cachewright_diagnostic::output::{HumanOptions, human, json};
 use cachewright_diagnostic::{Rule, builtin};
-use cachewright_model::spec::Date;
 use cachewright_test_fleets::spec_files::SpecFiles;
 
 use super::specs::CanarySpec;
@@ -342,7 +341,7 @@ fn redacted_in_removed_tables() {
     let compiled = cachewright_compile::compile(
         &canary_spec.spec_path(),
         &SpecFiles::default(),
-        Date { year: 2026, month: 1, day: 1 },
+        time::macros::date!(2026 - 01 - 01),
     );
     let found = compiled.diagnostics.iter().filter(|finding| finding.rule == builtin::LITERAL_SECRET).count();
     assert_eq!(found, base.matches(&secret).count(), "{:#?}", compiled.diagnostics);
@@ -475,7 +474,7 @@ fn compile_with_template(canary_spec: &CanarySpec, line: &str) -> Compiled {
     let mut compiled = cachewright_compile::compile(
         &canary_spec.spec_path(),
         &SpecFiles::default(),
-        Date { year: 2026, month: 1, day: 1 },
+        time::macros::date!(2026 - 01 - 01),
     );
     compiled.check_rendering();
     let is_readable =

@@ -9,7 +9,6 @@ use std::net::TcpStream;
 use cachewright_analyze::{MeasuredNode, analyze};
 use cachewright_diagnostic::Suggestion;
 use cachewright_live::{ConnectionDetails, NodeState};
-use cachewright_model::spec::Date;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Servers, in_parallel};
 
@@ -145,7 +144,7 @@ fn memory_is_unused_after_a_week() {
         hot_keys: Ok(Vec::new()),
     }];
 
-    let today = Date { year: 2026, month: 1, day: 1 };
+    let today = time::macros::date!(2026 - 01 - 01);
     let analyses = analyze(&nodes, None, today);
     let mut diagnostics = analyses[0].nodes[0].diagnostics.iter();
     let diagnostic = diagnostics.find(|diagnostic| diagnostic.rule.name == "unused-memory").unwrap();

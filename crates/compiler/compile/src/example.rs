@@ -10,7 +10,7 @@ use crate::{Compiled, compile};
 const SPEC_FILE_NAME: &str = "shop.toml";
 
 /// A fixed date, so that lint levels in examples never expire.
-pub const EXAMPLE_DAY: Date = Date { year: 2026, month: 1, day: 1 };
+pub const EXAMPLE_DAY: Date = time::macros::date!(2026 - 01 - 01);
 
 /// Compiles `spec` as `shop.toml`, on a fixed date. `layers` holds the files that it refers to, as `(path, text)`.
 pub fn compile_example(spec: &str, layers: &[(&str, &str)]) -> Compiled {

@@ -166,10 +166,9 @@ impl<'doc> Visit<'doc> for ElementFinder<'_> {
     }
 }
 
-/// Extends `range` to whole lines, including the final line break but not a byte order mark.
+/// Extends `range` to whole lines, including the final line break.
 fn enclosing_lines(text: &str, range: &Range<usize>) -> Range<usize> {
-    let bom = text.len() - text.trim_start_matches('\u{feff}').len();
-    let start = text[..range.start].rfind('\n').map_or(bom, |newline| newline + 1);
+    let start = text[..range.start].rfind('\n').map_or(0, |newline| newline + 1);
     start..text[range.end..].find('\n').map_or(text.len(), |newline| range.end + newline + 1)
 }
 
@@ -225,7 +224,6 @@ mod tests {
         assert_removal("\tb.c . \"d.e\".x = [ # open\n  1,\n] # shut\r\ny = 1\r\n", "x", "y = 1\r\n");
         assert_removal("[t]\nx = \"\"\"\n a = 1\n\"\"\"\n[u]\n", "x", "[t]\n[u]\n");
         assert_removal("x = 1", "x", "");
-        assert_removal("\u{feff}x = 1\ny = 2\n", "x", "\u{feff}y = 2\n");
         assert_removal("x = { a = 1 }\ny = 2\n", "x", "y = 2\n");
     }
 

@@ -230,9 +230,9 @@ impl MappedText {
     /// Maps a `&str` that borrows from this text, such as a result of `trim` or `split`.
     #[must_use]
     pub fn slice_ref(&self, part: &str) -> Self {
-        match part.as_ptr().addr().checked_sub(self.text.as_ptr().addr()) {
-            Some(start) if start + part.len() <= self.len() => self.slice(start..start + part.len()),
-            _ => self.with_text(part),
+        match self.text.substr_range(part) {
+            Some(range) => self.slice(range.into()),
+            None => self.with_text(part),
         }
     }
 

@@ -26,7 +26,6 @@ pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Res
             is_majority(table.get_ref().keys().map(|key| is_spec_key(key.get_ref())))
         }
         (Some("json"), Some("json")) => {
-            let text = text.trim_start_matches('\u{feff}');
             let mut sources = Sources::default();
             let id = sources.add("layer.json", text);
             match parse(id, sources.get(id)) {

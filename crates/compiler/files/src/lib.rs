@@ -13,6 +13,7 @@ mod paths;
 mod reader;
 mod revision;
 mod secrets;
+mod text;
 mod walk;
 mod write;
 
@@ -26,6 +27,7 @@ pub use self::content::is_majority;
 pub use self::paths::reject_checkout_symlinks;
 pub use self::reader::{AccessPolicy, ConfinedReader, is_stdin};
 pub use self::secrets::{LocalSecrets, SecretsFileError, SecretsWarning, parse_secrets, write_secrets};
+pub use self::text::FileText;
 pub use self::walk::Excludes;
 pub use self::write::{WriteError, check_can_create, check_can_overwrite, rewrite_files, write_atomic};
 

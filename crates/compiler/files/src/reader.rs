@@ -16,7 +16,7 @@ use cap_std::fs::{Dir, OpenOptions, OpenOptionsExt};
 use super::content::expect_spec_file;
 use super::revision::{GitTree, split_revision};
 use super::{
-    FileError, O_NONBLOCK, logged_read, paths, read_limited, read_regular, reject_checkout_symlinks,
+    FileError, FileText, O_NONBLOCK, logged_read, paths, read_limited, read_regular, reject_checkout_symlinks,
 };
 
 /// What diagnostics call standard input.
@@ -248,15 +248,15 @@ impl ConfinedReader {
         &self,
         path: &Path,
         check_content: impl FnOnce(&Path, &str) -> Result<(), FileError>,
-    ) -> Result<String, FileError> {
+    ) -> Result<FileText, FileError> {
         if let Some(input) = self.direct_inputs.iter().find(|input| Self::input_name(input) == path) {
-            return decode(path, self.read_direct_input(input)?);
+            return FileText::decode(path, self.read_direct_input(input)?);
         }
         let real_path = self.resolve(path)?;
-        let text = decode(path, self.read_resolved(&real_path)?)?;
+        let text = FileText::decode(path, self.read_resolved(&real_path)?)?;
         // The user vouches for a file by naming it in `--allow-path`. Naming its directory is not enough.
         if !self.allowed_paths.iter().flatten().any(|allowed| *allowed == real_path) {
-            check_content(&real_path, &text)?;
+            check_content(&real_path, text.content())?;
         }
         Ok(text)
     }
@@ -301,7 +301,7 @@ impl ConfinedReader {
 impl FileReader for ConfinedReader {
     fn read(&self, path: &Path) -> io::Result<String> {
         let text = self.read_text(path, |real_path, text| expect_spec_file(path, real_path, text));
-        text.map_err(io::Error::other)
+        Ok(text.map_err(io::Error::other)?.content().to_owned())
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
@@ -333,16 +333,4 @@ fn is_direct_input(input: &Path) -> bool {
 /// Ignores case, as the file systems of macOS do.
 fn is_in_git_dir(path: &Path) -> bool {
     path.iter().any(|name| name.eq_ignore_ascii_case(".git"))
-}
-
-/// Decodes UTF-8. Old `.conf` files have comments in other encodings, which servers ignore.
-fn decode(path: &Path, mut bytes: Vec<u8>) -> Result<String, FileError> {
-    if path.extension().is_some_and(|extension| extension == "conf") {
-        for line in bytes.split_mut(|byte| *byte == b'\n') {
-            if line.trim_ascii_start().starts_with(b"#") && std::str::from_utf8(line).is_err() {
-                line.iter_mut().filter(|byte| !byte.is_ascii()).for_each(|byte| *byte = b'?');
-            }
-        }
-    }
-    Ok(String::from_utf8(bytes)?)
 }

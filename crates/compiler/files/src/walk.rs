@@ -17,6 +17,7 @@ use ignore::{DirEntry, WalkBuilder, WalkState};
 
 use super::gitignore::IgnoreFiles;
 use super::revision::tracked_but_ignored;
+use super::text::without_mark;
 use super::{ConfinedReader, FileError, MAX_FILE_BYTES, O_NONBLOCK};
 
 /// Other people's code, retired manifests, and the input of unit tests, which never runs and is often wrong on purpose.
@@ -229,10 +230,10 @@ fn is_skipped_dir(name: &OsStr) -> bool {
 
 fn classify_bytes<T>(path: &Path, bytes: &[u8], classify: fn(&Path, &str) -> Option<T>) -> Option<T> {
     match str::from_utf8(bytes) {
-        Ok(text) => classify(path, text),
+        Ok(text) => classify(path, without_mark(text)),
         // A binary file.
         Err(_) if bytes.contains(&0) => None,
-        Err(_) => classify(path, &String::from_utf8_lossy(bytes)),
+        Err(_) => classify(path, without_mark(&String::from_utf8_lossy(bytes))),
     }
 }
 

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
+use super::text::without_mark;
 use super::{ConfinedReader, FileError, read_unconfined, reject_checkout_symlinks};
 
 /// Why a file was not created, replaced or edited.
@@ -75,9 +76,11 @@ pub fn rewrite_files<'a>(
         // Require valid UTF-8: the reader replaces the bytes of a comment in another encoding, and the edit would save that.
         let current = String::from_utf8(reader.read_bytes(&path).map_err(failed)?)
             .map_err(|error| failed(error.into()))?;
-        if current != old {
+        // The file keeps its byte order mark, whether or not `old` was read with it.
+        let Some(mark) = current.strip_suffix(old).filter(|start| without_mark(start).is_empty()) else {
             return Err(WriteError::Changed(name.into()));
-        }
+        };
+        let new = format!("{mark}{new}");
         let replacement = stage_replacement(&path, new.as_bytes()).map_err(|error| failed(error.into()))?;
         staged.push((name, path, replacement));
     }

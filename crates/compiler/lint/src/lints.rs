@@ -63,11 +63,10 @@ fn effective_level(
 /// Whether an edit lowers a warning or an error of the rule or group `name` for `owner`, on any day. So a later `until`
 /// counts too.
 pub fn is_entry_lowered(old: &Model, new: &Model, owner: Option<Owner<&str>>, name: &str) -> bool {
-    const LAST_DAY: Date = Date { year: 9999, month: 12, day: 31 };
     // Levels only change after the last day of an entry, so these days stand for all others.
     let entries = lint_tables(old).chain(lint_tables(new)).flat_map(|(_, lints)| lints.iter());
     let mut days: BTreeSet<Date> = entries.filter_map(|(_, lint)| Some(lint.until?.value)).collect();
-    days.insert(LAST_DAY);
+    days.insert(Date::MAX);
 
     let is_lowered_on = |day: Date, rule: &'static Rule| {
         let Some(before) = effective_level(old, day, rule, owner) else { return false };

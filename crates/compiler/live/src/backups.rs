@@ -180,8 +180,7 @@ impl LocalRestic {
                 source.get(reference).ok_or_else(|| RepositoryError::MissingSecret(reference.clone()))?;
             secrets.push((variable, value));
         }
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        if !std::env::split_paths(&path).any(|dir| dir.join("restic").is_file()) {
+        if which::which("restic").is_err() {
             return Err(RepositoryError::NoRestic);
         }
         Ok(LocalRestic { repository: backup.policy.repository.to_string(), secrets })

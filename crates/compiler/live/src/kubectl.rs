@@ -101,7 +101,7 @@ impl Object {
 impl Kubectl {
     /// `None` if `kubectl` is not in `PATH`.
     pub fn find(namespace: &str) -> Option<Arc<Self>> {
-        std::env::split_paths(&std::env::var_os("PATH")?).find(|dir| dir.join("kubectl").is_file())?;
+        which::which("kubectl").ok()?;
         Some(Arc::new(Kubectl {
             namespace: namespace.to_owned(),
             pods: OnceLock::new(),

@@ -1,7 +1,9 @@
 //! Decides which directories a systemd unit creates for its server and lets it access.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
+use cachewright_model::spec;
 use cachewright_servers::text::Unrepresentable;
 use cachewright_servers::text::systemd::write_path_list;
 use serde::Serialize;
@@ -119,19 +121,8 @@ pub(super) fn parent(file: &str) -> String {
 
 /// Makes a path absolute, and resolves `.` and `..`. With systemd, /var/run is always a symlink to /run.
 pub fn normalize(base: &str, path: &str) -> String {
-    let absolute = if path.starts_with('/') { path.to_owned() } else { format!("{base}/{path}") };
-    let mut parts: Vec<&str> = Vec::new();
-    for part in absolute.split('/') {
-        match part {
-            "" | "." => {}
-            ".." => drop(parts.pop()),
-            part => parts.push(part),
-        }
-    }
-    if parts.starts_with(&["var", "run"]) {
-        parts.remove(0);
-    }
-    format!("/{}", parts.join("/"))
+    let path = spec::normalize(&Path::new("/").join(base).join(path)).to_string_lossy().into_owned();
+    if is_at_or_below(&path, "/var/run") { path.trim_prefix("/var").to_owned() } else { path }
 }
 
 /// `path` relative to `dir`, if it is strictly below it.

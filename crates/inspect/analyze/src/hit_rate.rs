@@ -167,10 +167,6 @@ fn sorted_by_idle_time(sample: &KeySample) -> Vec<&SampledKey> {
     keys
 }
 
-fn require(condition: bool, otherwise: PredictionError) -> Result<(), PredictionError> {
-    condition.ok_or(otherwise)
-}
-
 /// A full LRU cache that is filled after each miss.
 struct LruCache<'s> {
     /// At least one sample.
@@ -194,42 +190,40 @@ impl<'s> LruCache<'s> {
         let metrics = Metrics::new(node, &super::MeasuredSet::new(&[], &[]));
         let evicted = metrics.evictions_per_second.unwrap_or(0.0);
         let expired = metrics.expirations_per_second.unwrap_or(0.0);
-        require(evicted > 0.0, PredictionError::NoEvictions)?;
-        require(!node.has_rendered_client(), PredictionError::RenderedClient)?;
+        (evicted > 0.0).ok_or(PredictionError::NoEvictions)?;
+        (!node.has_rendered_client()).ok_or(PredictionError::RenderedClient)?;
 
         // A sample must represent the keys that compete for memory.
         let (keys, expiring) = node.total_and_expiring_keys();
         let policy = node.eviction_policy();
-        require(policy.ends_with("-lru"), PredictionError::NotLru { policy: policy.to_owned() })?;
-        require(
-            policy == "allkeys-lru" || expiring >= MIN_REPRESENTED_FRACTION * keys,
-            PredictionError::KeysWithoutTtl,
-        )?;
-        require(node.keys_in_db0() >= MIN_REPRESENTED_FRACTION * keys, PredictionError::OtherDatabases)?;
+        policy.ends_with("-lru").ok_or(PredictionError::NotLru { policy: policy.to_owned() })?;
+        (policy == "allkeys-lru" || expiring >= MIN_REPRESENTED_FRACTION * keys)
+            .ok_or(PredictionError::KeysWithoutTtl)?;
+        (node.keys_in_db0() >= MIN_REPRESENTED_FRACTION * keys).ok_or(PredictionError::OtherDatabases)?;
 
         // The load must be steady, with each miss storing one key.
         let (hits, misses) = metrics.recent_hits_and_misses.unwrap_or_default();
-        require(hits + misses >= MIN_READS, PredictionError::TooFewReads)?;
+        (hits + misses >= MIN_READS).ok_or(PredictionError::TooFewReads)?;
         let seconds = node.elapsed_seconds();
         // Connection buffers, including ours, cause a few evictions of their own.
         let displaced = CONNECTION_BUFFER_BYTES * keys / metrics.used_memory.unwrap_or(f64::MAX);
         let is_cache_aside =
             ((evicted + expired) * seconds - misses).abs() <= TURNOVER_TOLERANCE * misses + displaced;
-        require(is_cache_aside, PredictionError::NotCacheAside)?;
+        is_cache_aside.ok_or(PredictionError::NotCacheAside)?;
         let was_full = number(&node.first_reading, "used_memory")
             .zip(metrics.memory_limit)
             .is_some_and(|(used, limit)| used > FULL_FRACTION * limit);
-        require(was_full, PredictionError::NotFull)?;
+        was_full.ok_or(PredictionError::NotFull)?;
 
         let samples = node.samples.as_deref().unwrap_or_default();
         let last = samples.last().ok_or(PredictionError::NoSample)?;
-        require(last.keys.len() >= MIN_SAMPLED_KEYS, PredictionError::SampleTooSmall)?;
-        require(eviction_age_seconds(last) >= MIN_EVICTION_AGE_SECONDS, PredictionError::EvictedTooSoon)?;
+        (last.keys.len() >= MIN_SAMPLED_KEYS).ok_or(PredictionError::SampleTooSmall)?;
+        (eviction_age_seconds(last) >= MIN_EVICTION_AGE_SECONDS).ok_or(PredictionError::EvictedTooSoon)?;
 
         let overhead_fields = ["used_memory_startup", "mem_replication_backlog"];
         let overhead: f64 = overhead_fields.iter().filter_map(|name| node.info_number(name)).sum();
         let limit = metrics.memory_limit.unwrap_or(0.0);
-        require(overhead < MAX_OVERHEAD_FRACTION * limit, PredictionError::TooMuchOverhead)?;
+        (overhead < MAX_OVERHEAD_FRACTION * limit).ok_or(PredictionError::TooMuchOverhead)?;
         let reads = (hits + misses) / seconds;
         Ok(LruCache {
             samples,

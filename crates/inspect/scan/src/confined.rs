@@ -6,7 +6,7 @@
 use std::cell::Cell;
 use std::path::Path;
 
-use cachewright_files::{ConfinedReader, FileError, MAX_FILE_BYTES};
+use cachewright_files::{ConfinedReader, FileError, FileText, MAX_FILE_BYTES};
 use cachewright_model::spec::FileReader;
 use cachewright_servers::text::code_lines;
 
@@ -67,8 +67,12 @@ impl RepositoryFiles for ServerConfigReader<'_> {
                 ReadError::Unavailable(format!("{error}{help}"))
             }
         })?;
+        let text = match kind {
+            FileKind::Manifest | FileKind::Values => text.content(),
+            FileKind::ServerConfig | FileKind::Script | FileKind::Confidential => text.verbatim(),
+        };
         self.bytes_read.update(|total| total + text.len() as u64);
-        Ok(text)
+        Ok(text.to_owned())
     }
 
     fn list_dir(&self, dir: &Path) -> Option<Vec<String>> {
@@ -81,7 +85,7 @@ impl RepositoryFiles for ServerConfigReader<'_> {
 }
 
 /// Reads an input that is not a spec: server configuration, a manifest or a systemd unit.
-pub(crate) fn read_config_input(reader: &ConfinedReader, name: &Path) -> Result<String, FileError> {
+pub(crate) fn read_config_input(reader: &ConfinedReader, name: &Path) -> Result<FileText, FileError> {
     reader.read_text(name, |real_path, text| {
         // Manifests hold passwords in too many forms to let an MCP client choose one. If `name` is a symlink, the
         // file must be a manifest under both of its names.

@@ -31,7 +31,6 @@ const CI_KEYS: [&str; 8] =
 impl InputFormat {
     /// Returns `None` for a spec, and for every file that no reader understands.
     pub(crate) fn detect(path: &Path, text: &str) -> Option<Self> {
-        let text = text.trim_start_matches('\u{feff}');
         if super::managed::is_read(path, text) {
             // The custom resource of a service may share its file with other manifests.
             let is_manifest = UnsupportedFormat::from_name(path).is_none()

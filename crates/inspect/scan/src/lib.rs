@@ -6,7 +6,6 @@
 //! that it finds, changes a server, or prints.
 //!
 //! ```
-//! use cachewright_model::spec::Date;
 //! use cachewright_scan::Stack;
 //! use cachewright_scan::existing::check_stack;
 //!
@@ -17,7 +16,7 @@
 //!     command: redis-server --maxmemroy 1gb
 //! ";
 //! let stack = Stack::from_memory(&[("compose.yaml", compose)]);
-//! let checked = check_stack(&stack, None, Date { year: 2026, month: 1, day: 1 });
+//! let checked = check_stack(&stack, None, time::macros::date!(2026 - 01 - 01));
 //!
 //! // The finding points into the Compose file.
 //! let typo = checked.diagnostics.iter().find(|found| found.rule.name == "unknown-directive").unwrap();

@@ -18,7 +18,7 @@ fn readers() -> impl Iterator<Item = &'static dyn CacheFiles> {
 
 /// Whether the reader of any service takes this file.
 pub(crate) fn is_read(path: &Path, text: &str) -> bool {
-    readers().any(|reader| reader.recognizes(path, text.trim_start_matches('\u{feff}')))
+    readers().any(|reader| reader.recognizes(path, text))
 }
 
 /// Adds the caches in the files of one directory to `loader`.
@@ -29,17 +29,15 @@ pub(crate) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) {
         mark_passwords: passwords::mark_in_file,
     };
     for reader in readers() {
-        let recognized: Vec<&InputFile> = inputs
-            .iter()
-            .filter(|input| reader.recognizes(&input.path, input.text.trim_start_matches('\u{feff}')))
-            .collect();
+        let recognized: Vec<&InputFile> =
+            inputs.iter().filter(|input| reader.recognizes(&input.path, &input.text)).collect();
         loader.caches.extend(reader.read(&recognized, &mut reading));
     }
 
     // Servers in Terraform files that no reader understands must not be skipped silently.
     for input in inputs.iter().filter(|input| matches!(extension(&input.path), "tf" | "tofu")) {
-        let text = input.text.trim_start_matches('\u{feff}');
-        if let Some(line) = UnsupportedFormat::other_terraform_server(text, |line| is_read(&input.path, line))
+        if let Some(line) =
+            UnsupportedFormat::other_terraform_server(&input.text, |line| is_read(&input.path, line))
         {
             let title = "this is not checked: in Terraform files, cachewright only reads node-based ElastiCache resources";
             let diagnostic =

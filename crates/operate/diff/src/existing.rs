@@ -952,7 +952,6 @@ impl<'m> Side<'m> {
 mod tests {
     use std::fmt::Write as _;
 
-    use cachewright_model::spec::Date;
     use cachewright_scan::Stack;
 
     use super::*;
@@ -992,7 +991,7 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
     /// Fails if an edit goes unnoticed.
     fn describe_edits(file: &str, text: &str, edits: &[(&str, &str)]) -> String {
         let fleet = |path: &str, text: &str| {
-            Fleet::new(Stack::from_memory(&[(path, text)]), None, Date { year: 2027, month: 1, day: 1 })
+            Fleet::new(Stack::from_memory(&[(path, text)]), None, time::macros::date!(2027 - 01 - 01))
                 .unwrap()
         };
         let old = fleet(&format!("old/{file}"), text);

@@ -6,6 +6,7 @@ use std::process::Command;
 use cachewright_apply::node::parse_version;
 use cachewright_model::{AnyNode, Model};
 use cachewright_servers::catalog::{Engine, Release};
+use which::which;
 
 /// Directories to search before `PATH`. Each may also hold installations, as `DIR/NAME/bin`.
 const SERVERS_VARIABLE: &str = "CACHEWRIGHT_SERVERS";
@@ -28,8 +29,7 @@ impl Binaries {
         let mut binaries = Vec::new();
         for dir in search_path() {
             for name in ["redis-server", "valkey-server", "memcached"] {
-                let path = dir.join(name);
-                if path.is_file()
+                if let Ok(path) = which(dir.join(name))
                     && let Some(release) = query_release(&path)
                 {
                     binaries.push((release, path));
@@ -81,8 +81,7 @@ fn search_path() -> Vec<PathBuf> {
 
 /// Finds a program that is no server. It may be in /usr/sbin, which only root has in `PATH`.
 pub(super) fn find_program(name: &str) -> Option<PathBuf> {
-    let dirs = search_path().into_iter().chain(["/usr/sbin".into()]);
-    dirs.map(|dir| dir.join(name)).find(|path| path.is_file())
+    search_path().into_iter().chain(["/usr/sbin".into()]).find_map(|dir| which(dir.join(name)).ok())
 }
 
 /// The existing directories in an environment variable with the format of `PATH`.

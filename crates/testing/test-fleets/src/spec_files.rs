@@ -13,7 +13,7 @@ use cachewright_render::{Artifact, RenderOptions, scripts};
 use cachewright_test_servers::files;
 
 /// Early enough that no lint level has expired.
-const TODAY: Date = Date { year: 2026, month: 1, day: 1 };
+const TODAY: Date = time::macros::date!(2026 - 01 - 01);
 
 /// Reads files from memory, and falls back to the disk.
 #[derive(Debug, Clone, Default)]

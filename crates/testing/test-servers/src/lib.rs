@@ -28,6 +28,9 @@ pub mod tools;
 pub mod wait;
 mod watchdog;
 
+// Cargo.toml only has these for their features.
+use {either as _, num_integer as _, regex_automata as _};
+
 /// The ID of the unprivileged user `nobody`.
 pub const NOBODY: u32 = 65_534;
 

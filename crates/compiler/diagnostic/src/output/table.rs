@@ -1,5 +1,8 @@
 //! Plain tables: columns aligned with spaces and without borders, so that other programs can read them.
 
+use std::borrow::Cow;
+
+use textwrap::WordSplitter;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use crate::escape::{escape_controls, escape_controls_inline};
@@ -128,48 +131,13 @@ pub fn truncate_middle(text: &str, width: usize) -> String {
 
 /// Wraps `text` at spaces into lines of at most `width` columns. Longer words are broken.
 pub fn wrap(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    let mut used = 0;
-    for word in text.split(' ') {
-        let fits = used + 1 + word.width() <= width;
-        if used > 0 && !fits {
-            lines.push(String::new());
-            used = 0;
-        }
-        let mut rest = word;
-        while rest.width() > width {
-            let part = prefix_within_width(rest, width);
-            // Even if a single character is wider than the column, it must go somewhere.
-            let part =
-                if part.is_empty() { &rest[..rest.chars().next().map_or(0, char::len_utf8)] } else { part };
-            push(&mut lines, &mut used, part);
-            rest = &rest[part.len()..];
-            if !rest.is_empty() {
-                lines.push(String::new());
-                used = 0;
-            }
-        }
-        // An empty word comes from two spaces in a row, and keeps the second one.
-        if !rest.is_empty() || word.is_empty() {
-            push(&mut lines, &mut used, rest);
-        }
-    }
-    lines
-}
-
-/// Appends a word to the last line, and updates `used`, the width of that line.
-fn push(lines: &mut [String], used: &mut usize, word: &str) {
-    if let Some(line) = lines.last_mut() {
-        if *used > 0 {
-            line.push(' ');
-        }
-        line.push_str(word);
-        *used = line.width();
-    }
+    // A name such as `maxmemory-policy` is not split at its hyphens, so that it can be searched for and copied.
+    let options = textwrap::Options::new(width).word_splitter(WordSplitter::NoHyphenation);
+    textwrap::wrap(text, options).into_iter().map(Cow::into_owned).collect()
 }
 
 /// The longest prefix of `text` that is at most `width` columns wide.
-pub fn prefix_within_width(text: &str, width: usize) -> &str {
+fn prefix_within_width(text: &str, width: usize) -> &str {
     let mut used = 0;
     for (index, c) in text.char_indices() {
         used += c.width().unwrap_or(0);
@@ -228,6 +196,11 @@ mod tests {
         assert_eq!(wrap("a abcdefgh b", 3), ["a", "abc", "def", "gh", "b"]);
         assert_eq!(wrap("漢字", 1), ["漢", "字"]);
         assert_eq!(wrap("", 5), [""]);
+    }
+
+    #[test]
+    fn names_are_not_split_at_hyphens() {
+        assert_eq!(wrap("set maxmemory-policy", 16), ["set", "maxmemory-policy"]);
     }
 
     #[test]

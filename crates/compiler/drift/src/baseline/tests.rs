@@ -11,7 +11,7 @@ use super::*;
 
 const SPEC: &str = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n\
                     [redis.s]\nversion = \"7.2\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n";
-const TODAY: Date = Date { year: 2027, month: 1, day: 1 };
+const TODAY: Date = time::macros::date!(2027 - 01 - 01);
 
 /// A setting that has the value `live` on the server. The wanted value is a dummy, because baselines ignore it.
 fn changed(name: &str, live: ComparedValue) -> Change {
@@ -193,7 +193,13 @@ fn written_baseline_accepts_current_drift_and_keeps_reasons() {
 
     // Writing it again keeps the reasons and the dates.
     assert_eq!(
-        Baseline::generate(Some(&baseline), &model, &current, deny_expected, Date { year: 2030, ..TODAY }),
+        Baseline::generate(
+            Some(&baseline),
+            &model,
+            &current,
+            deny_expected,
+            time::macros::date!(2030 - 01 - 01)
+        ),
         GeneratedBaseline { text: filled.clone(), differences: 4, entries_without_reason: 0 }
     );
     // Entries of nodes that could not be checked are kept.

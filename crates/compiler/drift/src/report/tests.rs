@@ -9,7 +9,7 @@ use cachewright_compile::example::compile_example;
 use cachewright_live::shell::UserShell;
 use cachewright_live::{Error, LoginSource, PasswordSource, declared_address};
 use cachewright_model::AnyNode;
-use cachewright_model::spec::{Date, SecretRef};
+use cachewright_model::spec::SecretRef;
 
 use super::*;
 use crate::rules::BASELINE_STALE;
@@ -211,7 +211,7 @@ impl Fixture {
         self.accepted.push(AcceptedChange {
             difference: setting("hz", ChangeClass::Changed, "10", "20"),
             reason: "a <test> & more".to_owned(),
-            until: Date { year: 2027, month: 3, day: 1 },
+            until: time::macros::date!(2027 - 03 - 01),
         });
         self
     }

@@ -6,8 +6,10 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Owner, Span, quoted_list};
+use cachewright_model::spec::normalize;
 use cachewright_model::{AnyNode, Deployment, Model, Node, ReadConfig, SettingValue};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
@@ -45,7 +47,7 @@ struct DataDirClaim<'m> {
     machine: &'m str,
     /// The host's address, which tells different loopback addresses apart.
     address: &'m str,
-    dir: Cow<'m, str>,
+    dir: String,
     servers: &'m Deployment,
     node: &'m Node,
 }
@@ -96,7 +98,7 @@ fn data_dir_claim<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node)
     let dir = match text(servers, node, DIR) {
         // It only writes to its own configuration file, wherever that is.
         _ if is_plain && servers.is_sentinel() => return None,
-        Some(dir) => normalize_path(dir),
+        Some(dir) => normalize_path(&dir),
         None if is_plain => WORKING_DIR.into(),
         None => return None,
     };
@@ -128,7 +130,7 @@ fn files(server: &DataDirClaim<'_>) -> Vec<String> {
         files.push(name(CLUSTER_CONFIG_FILE, "nodes.conf"));
     }
     if let Some(path) = text(servers, node, ACLFILE) {
-        let path = normalize_path(path);
+        let path = normalize_path(&path);
         files.extend(path.strip_prefix(&format!("{dir}/")).map(str::to_owned));
     }
     // In a shared directory, cachewright keeps its own files in a subdirectory that is named after the port.
@@ -148,15 +150,8 @@ fn text<'m>(servers: &'m Deployment, node: &'m Node, name: &str) -> Option<Cow<'
 }
 
 /// A path in its shortest form: `/srv//redis/./a/` becomes `/srv/redis/a`.
-pub(super) fn normalize_path(path: Cow<'_, str>) -> Cow<'_, str> {
-    let absolute = path.starts_with('/');
-    let relative = if absolute { &path[1..] } else { &path };
-    if relative.split('/').all(|part| !matches!(part, "" | ".")) {
-        return path;
-    }
-    let root = if absolute { "/" } else { "" };
-    let parts: Vec<&str> = path.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
-    Cow::Owned(format!("{root}{}", parts.join("/")))
+pub(super) fn normalize_path(path: &str) -> String {
+    normalize(Path::new(path)).to_string_lossy().into_owned()
 }
 
 /// Whether two servers with the same directory get in each other's way.

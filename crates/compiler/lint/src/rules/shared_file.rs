@@ -65,7 +65,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 /// The absolute path of a server's file. Devices such as `/dev/stdout` may be shared.
 fn path(server: &EffectiveConfig<'_>, file: ExclusiveFile) -> Option<String> {
     let SettingValue::Value(Value::Text(text)) = &server.setting(file.directive)?.value else { return None };
-    let path = normalize_path(String::from_utf8_lossy(text)).into_owned();
+    let path = normalize_path(&String::from_utf8_lossy(text));
     (path.starts_with('/') && !path.starts_with("/dev/")).then_some(path)
 }
 

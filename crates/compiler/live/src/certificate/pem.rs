@@ -1,5 +1,7 @@
 //! Reads certificates and private keys in PEM format, including the kinds of section that rustls skips.
 
+use std::borrow::Cow;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use cachewright_model::Secret;
 use pkcs8::EncryptedPrivateKeyInfoRef;
@@ -38,13 +40,17 @@ pub enum KeyError {
     Mismatch,
 }
 
+/// Editors on Windows add a byte order mark, which OpenSSL ignores.
+fn decode(pem: &[u8]) -> Cow<'_, str> {
+    String::from_utf8_lossy(pem.trim_prefix("\u{feff}".as_bytes()))
+}
+
 /// Skips whatever else the text has, such as a key. A `TRUSTED CERTIFICATE` is followed by its trust settings.
 pub(crate) fn read_certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
-    let text = String::from_utf8_lossy(pem).replace("TRUSTED CERTIFICATE-----", "CERTIFICATE-----");
+    let text = decode(pem).replace("TRUSTED CERTIFICATE-----", "CERTIFICATE-----");
     // rustls fails on the headers of a traditional key, even when it only looks for certificates.
     let text = text.replace("PRIVATE KEY-----", "SKIPPED-----");
-    // Editors on Windows add a byte order mark, which OpenSSL ignores.
-    let sections = CertificateDer::pem_slice_iter(text.trim_start_matches('\u{feff}').as_bytes());
+    let sections = CertificateDer::pem_slice_iter(text.as_bytes());
     sections.collect::<Result<_, _>>().map_err(|error| describe(&error))
 }
 
@@ -62,11 +68,11 @@ pub(super) fn write_certificates<'c>(
 
 /// Ignores the password if the key is not encrypted.
 pub(super) fn read_key(pem: &[u8], password: Option<&Secret>) -> Result<PrivateKeyDer<'static>, KeyError> {
-    let text = String::from_utf8_lossy(pem);
+    let text = decode(pem);
     if text.contains(TRADITIONAL_ENCRYPTION) {
         return Err(KeyError::UnsupportedEncryption);
     }
-    let relabeled = text.trim_start_matches('\u{feff}').replace(ENCRYPTED_KEY_LABEL, "PRIVATE KEY-----");
+    let relabeled = text.replace(ENCRYPTED_KEY_LABEL, "PRIVATE KEY-----");
     let key = PrivateKeyDer::from_pem_slice(relabeled.as_bytes())
         .map_err(|error| KeyError::Malformed(describe(&error)))?;
     if !text.contains(ENCRYPTED_KEY_LABEL) {

@@ -5,6 +5,7 @@ use std::fmt;
 use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match};
 use cachewright_servers::catalog::VersionRange;
 use cachewright_servers::value::parse_size;
+pub use time::Date;
 
 use super::decode::{Decode, Decoder, record, report_invalid, report_wrong_type};
 use super::names::is_env_var;
@@ -514,22 +515,7 @@ impl<T: DescribeSyntax> DescribeSyntax for OneOrMany<T> {
     }
 }
 
-/// A date: a local date in TOML, a string in JSON.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Date {
-    pub year: u16,
-    /// The month, 1 to 12.
-    pub month: u8,
-    /// The day of the month, 1 to 31.
-    pub day: u8,
-}
-
-impl fmt::Display for Date {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:04}-{:02}-{:02}", self.year, self.month, self.day)
-    }
-}
-
+/// A local date in TOML, a string in JSON.
 impl Decode for Date {
     const EXPECTED: &'static str = "a date such as 2027-03-01";
 
@@ -537,16 +523,18 @@ impl Decode for Date {
         let (RawValue::Datetime(text) | RawValue::Text(text)) = &node.value else {
             return report_wrong_type(node, Self::EXPECTED, decoder);
         };
-        match text.parse::<toml::value::Datetime>() {
-            Ok(toml::value::Datetime { date: Some(date), time: None, offset: None }) => {
-                Some(Date { year: date.year, month: date.month, day: date.day })
-            }
-            _ => {
-                let title = format!("`{}` is not a date", text.escape_debug());
-                report_invalid(node.span, title, "write year-month-day, such as 2027-03-01", decoder)
-            }
-        }
+        parse_date(text).or_else(|| {
+            let title = format!("`{}` is not a date", text.escape_debug());
+            report_invalid(node.span, title, "write year-month-day, such as 2027-03-01", decoder)
+        })
     }
+}
+
+fn parse_date(text: &str) -> Option<Date> {
+    let Ok(toml::value::Datetime { date: Some(date), time: None, offset: None }) = text.parse() else {
+        return None;
+    };
+    Date::from_calendar_date(date.year.into(), date.month.try_into().ok()?, date.day).ok()
 }
 
 impl DescribeSyntax for Date {

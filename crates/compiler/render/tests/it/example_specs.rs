@@ -6,7 +6,7 @@ use cachewright_model::spec::Date;
 use cachewright_test_fleets::spec_files::SpecFiles;
 use cachewright_test_servers::files::repo_path;
 
-const TODAY: Date = Date { year: 2026, month: 11, day: 22 };
+const TODAY: Date = time::macros::date!(2026 - 11 - 22);
 
 fn compiled(path: &str) -> Compiled {
     compile(&repo_path(path), &SpecFiles::default(), TODAY)

@@ -252,6 +252,5 @@ fn split(text: &str, range: Range<usize>, punctuation: Punctuation) -> impl Iter
 
 /// Where `part`, which borrows from `text`, is in it.
 pub(super) fn range_in(text: &str, part: &str) -> Range<usize> {
-    let start = part.as_ptr().addr() - text.as_ptr().addr();
-    start..start + part.len()
+    text.substr_range(part).expect("the part borrows from the text").into()
 }

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use cachewright_files::{ConfinedReader, Excludes, FileError};
+use cachewright_files::{ConfinedReader, Excludes, FileError, FileText};
 use cachewright_model::spec::{FileReader, looks_like_spec};
 use cachewright_servers::text::code_lines;
 use strum::VariantArray;
@@ -64,7 +64,8 @@ struct InputText {
 }
 
 impl InputText {
-    fn new(path: &Path, text: &str, format: InputFormat, reader: &ConfinedReader) -> Self {
+    fn new(path: &Path, file: &FileText, format: InputFormat, reader: &ConfinedReader) -> Self {
+        let text = if format == InputFormat::Conf { file.verbatim() } else { file.content() };
         InputText {
             path: normalize(path),
             real_path: reader.canonical_path(path),
@@ -107,17 +108,18 @@ impl Discovery {
     /// Returns a named file if a reader understands it. Otherwise records it as a spec, as an error or as skipped.
     fn add_named(&mut self, reader: &ConfinedReader, path: &Path) -> Option<InputText> {
         let has_spec_extension = matches!(extension(path), "toml" | "json");
-        let text = match read_config_input(reader, path) {
-            Ok(text) => text,
+        let file = match read_config_input(reader, path) {
+            Ok(file) => file,
             // Compiling it either succeeds or reports the error as a diagnostic.
-            Err(_) if has_spec_extension => String::new(),
+            Err(_) if has_spec_extension => FileText::default(),
             Err(error) => {
                 self.errors.push(InputError::Read { path: path.to_owned(), error });
                 return None;
             }
         };
-        if let Some(format) = InputFormat::detect(path, &text) {
-            return Some(InputText { is_named: true, ..InputText::new(path, &text, format, reader) });
+        let text = file.content();
+        if let Some(format) = InputFormat::detect(path, text) {
+            return Some(InputText { is_named: true, ..InputText::new(path, &file, format, reader) });
         }
 
         // No reader takes the file. A pipe, or a name such as redis.conf, was surely meant to be checked, so that is
@@ -125,11 +127,11 @@ impl Discovery {
         let is_pipe = !path.is_file();
         let has_config_name =
             matches!(extension(path), "conf" | "acl") && has_server_name(file_name(path).as_ref());
-        if let Some(format) = UnsupportedFormat::detect(path, &text) {
+        if let Some(format) = UnsupportedFormat::detect(path, text) {
             self.errors.push(InputError::UnsupportedFormat { path: path.to_owned(), format });
-        } else if !has_spec_extension && is_pipe && code_lines(&text).next().is_none() {
+        } else if !has_spec_extension && is_pipe && code_lines(text).next().is_none() {
             self.errors.push(InputError::EmptyPipe(path.to_owned()));
-        } else if has_spec_extension || is_spec_without_extension(path, &text) {
+        } else if has_spec_extension || is_spec_without_extension(path, text) {
             self.named_specs.push(path.to_owned());
         } else if is_pipe || has_config_name {
             self.errors.push(InputError::UnknownFormat(path.to_owned()));
@@ -171,7 +173,7 @@ impl Discovery {
                     if !input_dirs.contains(&(format, parent(&entry).to_owned())) => {}
                 Ok(FileClass::Input(format) | FileClass::Companion(format)) => {
                     match read_config_input(reader, &path) {
-                        Ok(text) => inputs.push(InputText::new(&path, &text, format, reader)),
+                        Ok(file) => inputs.push(InputText::new(&path, &file, format, reader)),
                         Err(error) => unread(UnreadReason::Error(error)),
                     }
                 }

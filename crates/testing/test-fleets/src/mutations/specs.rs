@@ -8,7 +8,7 @@ use cachewright_compile::{Compiled, compile};
 use cachewright_model::spec::{Date, FileReader};
 use cachewright_test_servers::files::repo_path;
 
-pub const TODAY: Date = Date { year: 2026, month: 11, day: 22 };
+pub const TODAY: Date = time::macros::date!(2026 - 11 - 22);
 
 /// A spec and its layers.
 #[derive(Clone)]

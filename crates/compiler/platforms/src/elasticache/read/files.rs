@@ -78,23 +78,23 @@ pub(super) fn parse(inputs: &[&InputFile], reading: &mut Reading<'_>) -> (Vec<Ve
     let mut modules = Vec::new();
     let mut responses = Vec::new();
     for &input in inputs {
-        let text = input.text.slice_ref(input.text.trim_start_matches('\u{feff}'));
+        let text = &input.text;
         let name = file_name(&input.path);
         let stem = name.split('.').next().unwrap_or_default();
         // Terraform merges `override.tf` and `*_override.tf` into the other files, so they are applied last.
         let is_override_file = stem.rsplit('_').next() == Some("override");
         let resources = if is_override_file { &mut overrides } else { &mut declared };
         if matches!(extension(&input.path), "tf" | "tofu") {
-            resources.extend(from_hcl(&text, PREFIX, reading.diagnostics));
+            resources.extend(from_hcl(text, PREFIX, reading.diagnostics));
             continue;
         }
 
         // JSON has passwords, often on one line with everything else, so no finding may point into such a line.
-        match serde_json::from_str::<Value>(&text) {
+        match serde_json::from_str::<Value>(text) {
             Ok(file) if name.ends_with(".tf.json") => {
                 // A file on a single line would be quoted in full, so it is read from a generated text.
                 if text.trim().contains('\n') {
-                    resources.extend(from_json(&text, reading.diagnostics));
+                    resources.extend(from_json(text, reading.diagnostics));
                 } else {
                     resources.extend(generated(input, &file["resource"], reading));
                 }
@@ -103,7 +103,7 @@ pub(super) fn parse(inputs: &[&InputFile], reading: &mut Reading<'_>) -> (Vec<Ve
                 modules.push(from_plan(input, &plan, reading));
             }
             // AWS never reports a password.
-            Ok(_) => responses.extend(Response::parse(&input.path, &text, reading.diagnostics)),
+            Ok(_) => responses.extend(Response::parse(&input.path, text, reading.diagnostics)),
             Err(error) => report_invalid_json(input, &error, reading),
         }
     }

@@ -192,14 +192,13 @@ fn unparsable_lines(server: &ExistingServer) -> Vec<Span> {
 
 #[cfg(test)]
 mod tests {
-    use cachewright_model::spec::Date;
 
     use crate::Stack;
     use crate::existing::check_stack;
 
     fn rules(path: &str, text: &str) -> Vec<&'static str> {
         let stack = Stack::from_memory(&[(path, text)]);
-        let checked = check_stack(&stack, None, Date { year: 2026, month: 1, day: 1 });
+        let checked = check_stack(&stack, None, time::macros::date!(2026 - 01 - 01));
         checked.diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect()
     }
 

@@ -45,6 +45,7 @@ pub(super) fn evaluate(
 
 /// Each name with its value, unquoted but not yet interpolated.
 pub(super) fn parse(text: &str) -> Vec<(&str, String)> {
+    // Compose skips a byte order mark here, but not in a secret, so confidential files are read with it.
     let mut rest = text.trim_start_matches('\u{feff}').trim_start();
     let mut entries = Vec::new();
     while !rest.is_empty() {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use cachewright_diagnostic::output::HumanOptions;
-use cachewright_model::spec::Date;
 use cachewright_scan::Stack;
 use cachewright_scan::existing::check_stack;
 use cachewright_test_servers::corpus::Corpus;
@@ -14,7 +13,7 @@ fn check_all(corpus: &Corpus) -> Vec<(PathBuf, &'static str)> {
     let mut fired = Vec::new();
     for file in corpus.files(&["acl", "memcached", "redis", "sentinel"]) {
         let path = &file.path;
-        let today = Date { year: 2026, month: 12, day: 1 };
+        let today = time::macros::date!(2026 - 12 - 01);
         let text = std::fs::read_to_string(path).unwrap();
         let compiled = check_stack(&Stack::from_memory(&[(&path.to_string_lossy(), &text)]), None, today);
 
