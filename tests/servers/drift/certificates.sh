@@ -129,7 +129,7 @@ algorithm unsupported pss RSA-PSS
 algorithm unknown small RSA rsa_keygen_bits:1024
 setup valid pss-signature root-rsa root-rsa -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:digest
 setup unsupported pss-long-salt root-rsa root-rsa -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:max
-setup unsupported ecdsa-sha512 root root -sha512
+setup valid ecdsa-sha512 root root -sha512
 setup unknown sha1 root-rsa root-rsa -sha1
 setup unsupported critical-policy root root -addext=certificatePolicies=critical,1.2.3.4
 issue forged-type - "$ca" -subj /CN=root-rsa

@@ -21,9 +21,8 @@ use super::certificate::{
 };
 use super::{Authorities, Certificate, CertificateProblem, Error, KeyError, Usage};
 
-const HANDSHAKE_REFUSED: &str = "the server refused the handshake (HandshakeFailure). It may require a client \
-     certificate, or use what cachewright does not support: a P-521, Ed448 or RSA-PSS key, or only ciphers with CBC or \
-     without ECDHE";
+const HANDSHAKE_REFUSED: &str = "It may require a client certificate, or use what cachewright does not support: an Ed448 \
+     or RSA-PSS key, a P-521 key with TLS 1.2, or only ciphers with CBC or without ECDHE";
 
 /// Certificates and keys are PEM. `Debug` omits them.
 #[derive(Clone, Default)]
@@ -213,9 +212,10 @@ pub(super) fn error(error: &rustls::Error) -> Error {
         rustls::Error::AlertReceived(alert) if let Some(reason) = describe_refusal(*alert) => {
             Error::ClientCertificateRefused(reason)
         }
-        rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) => {
-            Error::Tls(HANDSHAKE_REFUSED.to_owned())
-        }
+        // With TLS 1.2, OpenSSL sends the second alert for a client's key on a curve that rustls does not offer.
+        rustls::Error::AlertReceived(
+            alert @ (AlertDescription::HandshakeFailure | AlertDescription::IllegalParameter),
+        ) => Error::Tls(format!("the server refused the handshake ({alert:?}). {HANDSHAKE_REFUSED}")),
         other => Error::Tls(other.to_string()),
     }
 }

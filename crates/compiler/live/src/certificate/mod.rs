@@ -37,7 +37,7 @@ const LIFETIME_PARTS: i32 = 4;
 /// The sizes of RSA keys whose signatures AWS-LC verifies.
 const RSA_BITS: RangeInclusive<usize> = 2048..=8192;
 pub(crate) const UNSUPPORTED_ALGORITHM: &str = "a key or signature in its chain. Use RSA with 2048 to 8192 bits, ECDSA \
-     with P-256 or P-384, or Ed25519, and sign with SHA-256 or SHA-384, without RSA-PSS";
+     with P-256 or P-384, or Ed25519, and sign with SHA-256, SHA-384 or SHA-512, without RSA-PSS";
 
 /// Which side of a connection presents a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -32,7 +32,7 @@ pub enum KeyError {
     )]
     UnsupportedEncryption,
     #[error(
-        "it is damaged, or of a type that cachewright does not support. Use RSA with 2048, 3072 or 4096 bits (not \
+        "it is damaged, or of a type that cachewright does not support. Use RSA with 2048 to 8192 bits (not \
          RSA-PSS), ECDSA with P-256 or P-384, or Ed25519"
     )]
     UnsupportedType,
