@@ -72,7 +72,8 @@ mod tests {
             ("a.toml", "TOKEN='hunter2'\n", false),
             ("a.json", r#"{"name": "ci", "token": "hunter2"}"#, false),
             ("a.json", r#""hunter2""#, false),
-            ("a.json", "{\"token\": \"hunter2\t\"}", false),
+            // A syntax error, whose message does not quote the file.
+            ("a.json", "{\"token\": \"hunter2\t\"}", true),
             ("a.json", r#"{"token": "hunter2", "n": 1e999}"#, false),
             ("a.env", "name='hunter2'\n", false),
         ] {

@@ -103,7 +103,8 @@ fn is_sentinel_config(file_name: &str, lines: &[&str]) -> bool {
 
 /// Whether most lines belong in a redis.conf, a sentinel.conf, an ACL file, or memcached's options or sysconfig file.
 pub(crate) fn is_server_config(text: &str) -> bool {
-    let lines = code_lines(text).map(str::trim);
+    // A byte order mark is a mistake in such a file, and must not keep it from being checked.
+    let lines = code_lines(text.trim_start_matches('\u{feff}')).map(str::trim);
     if lines.clone().all(is_sysconfig_line) {
         return true;
     }

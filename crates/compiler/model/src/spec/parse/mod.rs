@@ -45,6 +45,7 @@ mod tests {
             ("a.json", "{\n\"a\": hunter2}", "a.json:2:6"),
             ("a.json", "{\"hunter2\": 1,\n\"hunter2\": 2}", "a.json:2:1"),
             ("a.json", "\"hunter2\"", "a.json:1:1"),
+            ("a.json", "{\"a\": \"hunter2\t\"}", "a.json:1:15"),
         ] {
             let mut sources = Sources::default();
             let id = sources.add(name, text);
