@@ -130,6 +130,7 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
     // The progress bar advances once per second.
     let seconds = usize::try_from(args.time.as_secs()).unwrap_or(0).max(1);
     let no_sources = Sources::default();
+    let allowed = args.allow.rules(output);
 
     // Without `--watch`, this runs once.
     loop {
@@ -151,7 +152,7 @@ pub(super) fn run_with_spec(args: &AnalyzeArgs, spec: Option<&LoadedSpec>, outpu
         let gaps = found::gaps(&discovery);
         let mut deployments = analyze(&nodes, spec.map(|spec| &*spec.model), today());
         for node in deployments.iter_mut().flat_map(|deployment| &mut deployment.nodes) {
-            node.allow(&args.allow.rules);
+            node.allow(&allowed);
         }
         let report = AnalyzeReport {
             name: spec.map_or("", |spec| &spec.model.name),

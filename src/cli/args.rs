@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use cachewright_change::Risk;
 use cachewright_compile::{Compiled, MainFile};
-use cachewright_diagnostic::{Rule, closest_match};
+use cachewright_diagnostic::output::human;
+use cachewright_diagnostic::{Diagnostics, Location, Rule, Sources, UnknownRule};
 use cachewright_files::{AccessPolicy, FileError, is_stdin, reject_checkout_symlinks};
 use cachewright_live::Address;
 pub(super) use cachewright_model::spec::DEFAULT_SPEC;
@@ -18,6 +19,7 @@ use clap::{Args, ColorChoice, Command, CommandFactory, Parser, Subcommand, Value
 
 use super::exit::Exit;
 use super::given::GivenOptions;
+use super::output::Output;
 use crate::cli::clock::today;
 
 pub(super) const NO_DEFAULT_SPEC: &str =
@@ -29,7 +31,7 @@ pub(super) const FROM_BEFORE_DEPLOYMENT: &str = "the deployment is missing, beca
 
 /// Compile one TOML spec into checked files for Redis, Valkey and memcached.
 #[derive(Debug, Parser)]
-#[command(name = "cachewright", version, arg_required_else_help = true, max_term_width = 80)]
+#[command(name = "cachewright", version = env!("CACHEWRIGHT_VERSION"), arg_required_else_help = true, max_term_width = 80)]
 #[command(
     after_help = "The default spec is cachewright.toml. `cachewright COMMAND --help` has examples.\n\n\
     Exit codes: 0 clean, 1 findings, differences or steps to do, 2 wrong usage or an input that the command cannot use, \
@@ -246,21 +248,30 @@ impl ExitArgs {
 #[derive(Debug, Default, Args)]
 pub(super) struct AllowArgs {
     /// Silence the findings of these rules, separated by commas
-    #[arg(long = "allow", value_name = "RULE", value_delimiter = ',', value_parser = parse_rule)]
-    pub(super) rules: Vec<&'static Rule>,
+    #[arg(long = "allow", value_name = "RULE", value_delimiter = ',', value_parser = parse_rule_name)]
+    names: Vec<String>,
 }
 
-fn parse_rule(name: &str) -> Result<&'static Rule, String> {
-    if let Some(rule) = Rule::from_name(name) {
-        return Ok(rule);
+impl AllowArgs {
+    /// The rules to silence. Warns of each name that is not a rule.
+    pub(super) fn rules(&self, output: &mut Output) -> Vec<&'static Rule> {
+        let rules: Vec<_> = self.names.iter().filter_map(|name| Rule::from_name(name)).collect();
+        let mut warnings = Diagnostics::default();
+        for name in self.names.iter().filter(|name| Rule::from_name(name).is_none()) {
+            let unknown = UnknownRule::new(name, Rule::all().map(|rule| rule.name));
+            warnings.push(unknown.diagnostic(Location::Named("--allow".to_owned())));
+        }
+        warnings.retain_mut(|warning| !rules.contains(&warning.rule));
+        output.eprint(human::render(&warnings, &Sources::default(), &output.stderr_human_options()));
+        rules
     }
-    if Risk::from_str(name, false).is_ok() {
+}
+
+fn parse_rule_name(name: &str) -> Result<String, String> {
+    if Rule::from_name(name).is_none() && Risk::from_str(name, false).is_ok() {
         return Err(format!("`{name}` is a risk, not a rule: use `--accept {name}` with `apply`"));
     }
-    Err(match closest_match(name, Rule::all().map(|rule| rule.name)) {
-        Some(similar) => format!("there is no such rule; did you mean `{similar}`?"),
-        None => "there is no such rule; `cachewright explain` lists them".to_owned(),
-    })
+    Ok(name.to_owned())
 }
 
 /// For the commands whose output has no findings.

@@ -114,8 +114,8 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
         Ok(excludes) => excludes,
         Err(error) => return output.usage_error(format!("invalid `--exclude`: {error}")),
     };
-    let options =
-        CheckOptions { release: args.release, excludes, allowed_rules: &args.allow.rules, today: today() };
+    let allowed_rules = &args.allow.rules(output);
+    let options = CheckOptions { release: args.release, excludes, allowed_rules, today: today() };
     let paths =
         if args.paths.is_empty() && args.argv.is_empty() { vec![".".into()] } else { args.paths.clone() };
     let policy = args.file_access.policy();

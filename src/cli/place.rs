@@ -44,7 +44,7 @@ pub(super) fn run(args: &PlaceArgs, output: &mut Output) -> Exit {
     // Before new pins are written, the old ones are adapted to the hosts and shards that were added or removed.
     let mut compiled =
         if args.out.is_some() { file.compile_repinned(today()) } else { file.compile(today()) };
-    allow_lints(&mut compiled, &args.allow.rules);
+    allow_lints(&mut compiled, &args.allow.rules(output));
     output.print_diagnostics(&compiled);
     if compiled.diagnostics.has_errors() {
         if args.out.is_some() && !compiled.unreadable {

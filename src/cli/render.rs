@@ -160,7 +160,7 @@ fn render_existing_output(found: &RenderedOutput, args: &RenderArgs, output: &mu
 /// Compiles and renders one spec. It then prints the one file, or compares or writes the directory.
 fn render(spec: &Path, target: Target<'_>, layout: Layout, args: &RenderArgs, output: &mut Output) -> Exit {
     let mut compiled = args.file_access.compile_spec(spec);
-    allow_lints(&mut compiled, &args.allow.rules);
+    allow_lints(&mut compiled, &args.allow.rules(output));
     output.print_diagnostics(&compiled);
     if compiled.diagnostics.has_errors() {
         return Exit::Usage;

@@ -235,7 +235,7 @@ fn converge_to_spec(
         only_changes_roles: false,
         goal: &|_| Ok(goal.clone()),
     };
-    let strictness = Strictness::NoErrors { allowed: &allow.rules };
+    let strictness = Strictness::NoErrors { allowed: &allow.rules(output) };
     with_spec(spec, strictness, hosts, output, |spec, output| run(spec, &job, output))
 }
 

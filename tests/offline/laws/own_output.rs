@@ -31,6 +31,7 @@ const EXCEPTIONS: &[Exception] = &[
         input: "rules/few-sentinels",
         why: "the files of hosts do not show that there are no others",
     },
+    Exception { input: "rules/unknown-lint", why: "`[lints]` is only in the spec" },
     Exception { input: "rules/short-backlog", why: "the write rate is only in the spec" },
     Exception { input: "rules/replica-buffer-too-small", why: "the write rate is only in the spec" },
     Exception {

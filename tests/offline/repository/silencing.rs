@@ -25,10 +25,10 @@ fn a_comment_silences_its_line_or_its_server() {
 }
 
 #[test]
-fn allow_silences_a_rule_and_rejects_unknown_names() {
+fn allow_silences_a_rule_and_warns_of_unknown_names() {
     let repository = Repository::new(&[("redis.conf", "tcp-keepalive 0\n")]);
     let run = repository.run("check --deny warnings --allow no-keepalive");
     assert!(run.code == Some(0) && run.out.ends_with("1 server: no findings, 1 silenced\n"), "{run:?}");
     let run = repository.run("check --allow no-keepaliv");
-    assert!(run.code == Some(2) && run.err.contains("did you mean `no-keepalive`?"), "{run:?}");
+    assert!(run.code == Some(0) && run.err.contains("did you mean `no-keepalive`?"), "{run:?}");
 }

@@ -166,6 +166,7 @@ pub fn compile_layers(
     change: impl FnOnce(&mut Spec),
 ) -> Compiled {
     let model = lower_layers(&mut layers, reader, change, &mut diagnostics);
+    diagnostics.append(silence::unknown_rules(&mut layers.sources));
     let mut lowered = Diagnostics::default();
     if let Some(model) = &model {
         diagnostics.append(cachewright_lint::check(model));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Rule, Sources, Span, builtin, closest_match};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Location, Rule, Sources, Span, UnknownRule, builtin};
 
 use super::Compiled;
 
@@ -53,30 +53,32 @@ fn is_ignored_at(rule: &Rule, span: Span, sources: &Sources) -> bool {
     lines.filter_map(ignored_rules).flatten().any(|name| name == rule.name)
 }
 
-/// Reports the names in ignore comments that are not rules.
-pub fn report_unknown_rules(compiled: &mut Compiled) {
+/// The warnings for names in ignore comments that are not rules.
+pub fn unknown_rules(sources: &mut Sources) -> Diagnostics {
     let mut unknown = Vec::new();
-    for (id, source) in compiled.sources.with_ids().filter(|(_, source)| !source.is_mapped()) {
+    for (id, source) in sources.with_ids().filter(|(_, source)| !source.is_mapped()) {
         if source.text.contains("cachewright:") {
-            let text = compiled.sources.mapped(Sources::span(id, 0..source.text.len()));
+            let text = sources.mapped(Sources::span(id, 0..source.text.len()));
             let names = text.lines().filter_map(ignored_rules).flatten();
             let names = names.filter(|name| Rule::from_name(name).is_none());
             unknown.extend(names.take(MAX_UNKNOWN_RULES).map(|name| text.slice_ref(name)));
         }
     }
+    let mut diagnostics = Diagnostics::default();
     for name in unknown {
-        let help = match closest_match(&name, Rule::offline().map(|rule| rule.name)) {
-            Some(similar) => format!("did you mean `{similar}`?"),
-            None => "`cachewright explain` lists the rules".to_owned(),
-        };
-        let title = format!("there is no rule `{}`", name.as_str());
-        compiled.diagnostics.push(Diagnostic::new(builtin::INVALID_LINT, name.span(), title).help(help));
+        if has_ignore_comment(builtin::UNKNOWN_LINT, [name.span()], sources) {
+            continue;
+        }
+        diagnostics.push(
+            UnknownRule::new(&name, Rule::offline().map(|rule| rule.name))
+                .diagnostic(Location::Span(name.span())),
+        );
         // The code before the comment may have another program's password.
-        if !compiled.sources.line(name.span()).trim_start().starts_with('#') {
-            let line = compiled.sources.line_span(name.span());
-            compiled.sources.mark_secrets([line]);
+        if !sources.line(name.span()).trim_start().starts_with('#') {
+            sources.mark_secrets([sources.line_span(name.span())]);
         }
     }
+    diagnostics
 }
 
 /// The rule names in a line's `# cachewright: ignore[…]` comment. `None` if it has no such comment.

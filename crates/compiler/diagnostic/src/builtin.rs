@@ -182,6 +182,10 @@ declare_rule! {
     "unset-variable", group: Security, level: Warning, enabled: ByDefault, needs: Runtime
 }
 declare_rule! {
+    UNKNOWN_LINT,
+    "unknown-lint", group: Lints, level: Warning, enabled: ByDefault, needs: Spec | Lines | Settings
+}
+declare_rule! {
     UNSET_WITHOUT_EFFECT,
     "unset-without-effect", group: Language, level: Warning, enabled: ByDefault, needs: Spec
 }

@@ -61,6 +61,7 @@ mod owner;
 mod rule;
 mod secrets;
 mod source;
+mod unknown_rule;
 mod wording;
 
 pub use self::duplicates::{merge_duplicates, merge_duplicates_unless};
@@ -73,6 +74,7 @@ pub use self::rule::{Enabled, Rule, RuleGroup, Tag};
 pub use self::secrets::MASK;
 pub(crate) use self::source::clamp_span;
 pub use self::source::{Source, SourceId, Sources, Span, Spanned};
+pub use self::unknown_rule::UnknownRule;
 pub use self::wording::{closest_match, io_error_message, pluralize, quoted_list};
 
 /// The severity of a diagnostic, most severe first.

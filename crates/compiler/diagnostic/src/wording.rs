@@ -14,6 +14,11 @@ fn typo_distance(word: &str, candidate: &str) -> Option<usize> {
     // A word of one letter would match any other letter.
     let shorter = word.len().min(candidate.len());
     let max_distance = if shorter < 2 { 0 } else { 1.max(shorter / 3) };
+    edit_distance(word, candidate, max_distance)
+}
+
+/// The edit distance of two words, if it is at most `max_distance`.
+pub(crate) fn edit_distance(word: &str, candidate: &str, max_distance: usize) -> Option<usize> {
     // The cheap checks come first, because users can write words of any length.
     if word.len().abs_diff(candidate.len()) > max_distance
         || edit_distance_lower_bound(word, candidate) > max_distance

@@ -223,14 +223,13 @@ impl CheckRun {
     pub fn filter_findings(&mut self, options: &CheckOptions<'_>) {
         let is_allowed = |diagnostic: &Diagnostic| options.allowed_rules.contains(&diagnostic.rule);
         for spec in &mut self.specs.compiled {
-            silence::report_unknown_rules(spec);
             silence::allow_lints(spec, options.allowed_rules);
         }
 
         let mut reported = BTreeSet::new();
         let mut silenced = BTreeSet::new();
         for (_, stack) in self.stacks.iter_mut().chain(&mut self.unread) {
-            silence::report_unknown_rules(stack);
+            stack.diagnostics.append(silence::unknown_rules(&mut stack.sources));
             silence::silence(stack, |diagnostic, _| is_allowed(diagnostic));
             drop_repeated(&mut stack.diagnostics, &stack.sources, &mut reported);
             drop_repeated(&mut stack.silenced, &stack.sources, &mut silenced);

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use cachewright_compile::Compiled;
-use cachewright_compile::silence::report_unknown_rules;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Owner, Rule, Sources};
 
 /// Some findings, and the files that they point into.
@@ -80,8 +79,7 @@ enum FindingSubject<'c> {
 }
 
 impl CheckedSide {
-    pub(crate) fn new(mut result: Compiled, server_names: Vec<String>) -> Self {
-        report_unknown_rules(&mut result);
+    pub(crate) fn new(result: Compiled, server_names: Vec<String>) -> Self {
         CheckedSide { result, server_names }
     }
 

@@ -1,7 +1,7 @@
-//! Detects entries of `[lints]` that name an unknown rule, or one whose level cannot change.
+//! Detects entries of `[lints]` that name a rule whose level cannot change.
 
 use cachewright_diagnostic::builtin::INVALID_LINT;
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner, Rule, RuleGroup, Spanned, closest_match};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner, Rule, Spanned};
 use cachewright_model::Model;
 use cachewright_model::spec::{Lint, NameMap};
 
@@ -29,40 +29,19 @@ pub(crate) fn lint_tables(model: &Model) -> impl Iterator<Item = (Option<Owner<&
     std::iter::once((None, &model.lints)).chain(per_deployment)
 }
 
-/// Reports a key of `[lints]` unless it names a group, or a rule whose level can change (a "lint").
+/// Reports a key of `[lints]` that names a rule which is not a lint.
 fn validate_name(name: &Spanned<String>) -> Option<Diagnostic> {
-    if RuleGroup::from_name(name).is_some() {
-        return None;
-    }
-    match Rule::all().find(|rule| rule.name == name.value) {
-        Some(rule) if rule.is_lint() => None,
+    let rule = Rule::from_name(name).filter(|rule| !rule.is_lint())?;
+    let diagnostic = if rule.is_offline() {
+        Diagnostic::new(RULE, name.span, format!("`{}` is always an error", name.value))
+            .help("remove the line, and fix what the rule reports")
+            .note("it reports servers that would not start or would not match the spec")
+    } else {
         // A rule about running servers.
-        Some(rule) if !rule.is_offline() => {
-            let title = format!("`[lints]` cannot change the level of `{}`", name.value);
-            Some(Diagnostic::new(RULE, name.span, title).help("remove the line").fix_by_removing(name.span))
-        }
-        Some(_) => {
-            let title = format!("`{}` is always an error", name.value);
-            Some(
-                Diagnostic::new(RULE, name.span, title)
-                    .help("remove the line, and fix what the rule reports")
-                    .fix_by_removing(name.span)
-                    .note("it reports servers that would not start or would not match the spec"),
-            )
-        }
-        None => {
-            let title = format!("there is no rule `{}`", name.value);
-            let lints = Rule::all().filter(|rule| rule.is_lint()).map(|rule| rule.name);
-            let lints = lints.chain(RuleGroup::iter().map(RuleGroup::name));
-            let diagnostic = Diagnostic::new(RULE, name.span, title);
-            Some(match closest_match(name, lints) {
-                Some(suggestion) => {
-                    diagnostic.help(format!("did you mean `{suggestion}`?")).unsafe_fix(name.span, suggestion)
-                }
-                None => diagnostic.help("`cachewright explain` lists the rules"),
-            })
-        }
-    }
+        let title = format!("`[lints]` cannot change the level of `{}`", name.value);
+        Diagnostic::new(RULE, name.span, title).help("remove the line")
+    };
+    Some(diagnostic.fix_by_removing(name.span))
 }
 
 #[cfg(test)]

@@ -120,6 +120,7 @@ mod unequal_maxmemory;
 mod unexpanded_variable;
 mod unit_type_mismatch;
 mod unkillable_scripts;
+mod unknown_lint;
 mod unlimited_memory;
 mod unlocked_commands;
 mod unmaintained_image;

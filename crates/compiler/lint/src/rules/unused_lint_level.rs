@@ -29,7 +29,9 @@ pub(crate) fn check_unused_allows(model: &Model, today: Date, silenced: &BTreeSe
             // An entry for this rule or its group could only silence itself.
             let silences_itself = [RULE.name, RULE.group.name()].contains(&name.value.as_str());
             let needs_other_specs = Rule::from_name(name).is_some_and(|rule| rule.has_tag(Tag::SeveralSpecs));
-            let exempt = silences_itself || needs_other_specs || needs_running_servers(name);
+            // `unknown-lint` reports these.
+            let is_unknown = Rule::from_name(name).is_none() && RuleGroup::from_name(name).is_none();
+            let exempt = is_unknown || silences_itself || needs_other_specs || needs_running_servers(name);
             if !allows || lint.is_expired(today) || in_other_file || exempt || silenced.contains(&name.span) {
                 continue;
             }

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use cachewright_compile::Compiled;
 use cachewright_compile::fix::EditedFile;
+use cachewright_compile::silence::unknown_rules;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, Tag};
 use cachewright_model::spec::Date;
 use cachewright_scan::existing::{Fleet, check_stack, stated_release};
@@ -64,8 +65,10 @@ impl StackComparison {
         let old = Fleet::assuming(old, |server: &ExistingServer| release_of(server, &new_releases), today);
         let new = Fleet::assuming(new, |server: &ExistingServer| release_of(server, &old_releases), today);
 
-        drop_uncounted_peers(&mut old_result);
-        drop_uncounted_peers(&mut new_result);
+        for result in [&mut old_result, &mut new_result] {
+            drop_uncounted_peers(result);
+            result.diagnostics.append(unknown_rules(&mut result.sources));
+        }
         let [old_names, new_names] = paired_names(&old, &new);
         let old_checked = CheckedSide::new(old_result, old_names);
         let new_checked = CheckedSide::new(new_result, new_names);
