@@ -131,9 +131,9 @@ impl Spec {
     fn add_users(&mut self, table: &str) {
         write!(
             self.text,
-            "\n[{table}.users.app]\npasswords = [{{ env = \"APP_PASSWORD\" }}]\n\
+            "\n[{table}.users.app]\npassword = [{{ env = \"APP_PASSWORD\" }}]\n\
              rules = \"~app:* +@read +@write +@connection -@dangerous\"\n\
-             [{table}.users.admin]\npasswords = [{{ env = \"ADMIN_PASSWORD\" }}]\nrules = \"~* +@all\"\n"
+             [{table}.users.admin]\npassword = [{{ env = \"ADMIN_PASSWORD\" }}]\nrules = \"~* +@all\"\n"
         )
         .unwrap();
     }

@@ -24,7 +24,7 @@ fn json_diff(team: &Team, arguments: &str) -> Value {
 #[test]
 fn the_comment_starts_with_risks_and_secrets() {
     let team = Team::new();
-    team.run("sed -i s/1gb/512mb/ base.toml; echo 'users.web.passwords.file = \"/run/web\"' >>prod.toml", 0);
+    team.run("sed -i s/1gb/512mb/ base.toml; echo 'users.web.password.file = \"/run/web\"' >>prod.toml", 0);
     assert_snapshot!(team.run("cachewright diff --format markdown", 1));
     for format in ["human", "json", "github", "junit", "sarif"] {
         let report = team.run(&format!("cachewright diff --exit-zero --format {format}"), 0);

@@ -1,8 +1,10 @@
 //! Specs as people write them before they have read the reference. Either the spec works, or the message shows how to
 //! write it.
 
+use cachewright_test_servers::files::temp_dir_with;
 use insta::assert_snapshot;
 
+use crate::support::cli::run_in;
 use crate::support::team::Team;
 
 const HEAD: &str = "format = 1\nname = 'x'\nhosts = { a.address = '10.0.0.1', b.address = '10.0.0.2', c.address = '10.0.0.3' }\n\
@@ -39,13 +41,21 @@ fn one_round_adds_sentinels() {
     }
 }
 
+/// Editors on Windows add one. Parsers skip it, but a server takes it for a part of the first line.
 #[test]
-fn a_user_has_one_of_password_and_passwords() {
-    let team = Team::new();
-    team.run("sed -i 's/{ password.env/{ passwords.env/' base.toml; cachewright diff", 0);
-    let error =
-        team.run("sed -i 's/^web = {/& password.env = \"B\",/' base.toml; cachewright check dev.toml", 1);
-    assert!(error.contains("both `password` and `passwords`"), "{error}");
+fn a_byte_order_mark_is_kept_and_only_matters_to_a_server() {
+    let dir = temp_dir_with(&[
+        ("a.json", "\u{feff}{\"redis\": {\"s\": {\"version\": \"7.4\"}}}"),
+        ("a.toml", "\u{feff}redis.s.data_dir = '/srv/s'\nredis.s.version = '7.4'\n"),
+        ("compose.yaml", "\u{feff}services:\n  s:\n    image: redis:7.4\n    command: redis-server --hz x\n"),
+        ("redis.conf", "\u{feff}bind 127.0.0.1\n"),
+    ]);
+    assert_eq!(run_in(dir.path(), &["check", "a.json"]).code, Some(0));
+    assert_eq!(run_in(dir.path(), &["check", "a.toml", "--fix"]).code, Some(0));
+    let fixed = std::fs::read_to_string(dir.path().join("a.toml")).unwrap();
+    assert_eq!(fixed, "\u{feff}redis.s.data-dir = '/srv/s'\nredis.s.version = '7.4'\n");
+    let found = run_in(dir.path(), &["check", "."]).out;
+    assert!(found.contains("[invalid-value]") && found.contains("[unknown-directive]"), "{found}");
 }
 
 #[test]

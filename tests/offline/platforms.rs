@@ -8,6 +8,7 @@ use std::path::Path;
 
 use cachewright_model::spec::Platform;
 use cachewright_test_servers::files::{repo_path, temp_dir_with, tree, write};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -70,15 +71,20 @@ fn the_rendered_files_have_no_finding() {
     assert!(run_in(dir.path(), &["check", "compose/compose.yaml"]).out.contains("[memory-overcommitted]"));
 }
 
-/// The first has the name of the one budget that earlier versions rendered, because `kubectl apply` deletes nothing.
 #[test]
 fn each_shard_has_a_disruption_budget() {
     let dir = examples();
     let text = run_in(dir.path(), &["render", "kubernetes.toml", "catalog/kubernetes.yaml"]).out;
-    let budget =
-        regex::Regex::new(r#"Budget\n.*\n  name: "(.*)"\n(?:.*\n){4}.*component: "([^"]*)""#).unwrap();
-    let found: Vec<[&str; 2]> = budget.captures_iter(&text).map(|found| found.extract().1).collect();
-    assert_eq!(found, [["catalog", "catalog-1"], ["catalog-2", "catalog-2"], ["catalog-3", "catalog-3"]]);
+    let objects =
+        serde_yaml_ng::Deserializer::from_str(&text).map(|object| Value::deserialize(object).unwrap());
+    let budgets: Vec<Value> = objects
+        .filter(|object| object["kind"] == "PodDisruptionBudget")
+        .map(|budget| {
+            let selected = &budget["spec"]["selector"]["matchLabels"]["app.kubernetes.io/component"];
+            json!([budget["metadata"]["name"], selected])
+        })
+        .collect();
+    assert_eq!(budgets, ["catalog-1", "catalog-2", "catalog-3"].map(|shard| json!([shard, shard])));
 }
 
 #[test]
@@ -159,7 +165,7 @@ fn a_container_can_read_a_password_file_wherever_the_spec_names_it() {
     for login in [
         "config.requirepass.file = '/p'",
         "config = { requirepass.env = 'P', masterauth.file = '/p' }",
-        "users.app = { passwords.file = '/p', rules = '~* +@all' }",
+        "users.app = { password.file = '/p', rules = '~* +@all' }",
     ] {
         let spec = format!(
             "format = 1\nname = 'a'\nplatform = 'compose'\n[redis.a]\nversion = '7.4'\ntopology = 'standalone'\n{login}"
@@ -215,7 +221,7 @@ fn what_a_platform_cannot_do_is_an_error() {
         ),
         (
             "redis-cloud",
-            "[redis.sessions]\nreplicas = 2\nport = 6379\nconfig = { save = ['60 1'], hz = 20 }\nusers.app.passwords.env = 'OTHER'",
+            "[redis.sessions]\nreplicas = 2\nport = 6379\nconfig = { save = ['60 1'], hz = 20 }\nusers.app.password.env = 'OTHER'",
         ),
     ] {
         add_layer(dir.path(), base, layer);
@@ -622,7 +628,7 @@ fn terraform_has_the_diff_of_its_specs() {
     let old = render_terraform(dir.path(), "elasticache.toml", "old");
     for layer in [
         "[redis.sessions]\nmanaged = { node-type = 'cache.t4g.medium', snapshot-days = 1 }\nconfig.timeout = 300\n\
-         users.app.passwords.env = 'ROTATED'\n[redis.catalog]\nport = 6380\nusers.app.rules = '~product:* -@write +keys'",
+         users.app.password.env = 'ROTATED'\n[redis.catalog]\nport = 6380\nusers.app.rules = '~product:* -@write +keys'",
         "[redis.sessions]\nversion = '7.0'\nmanaged.parameters.reserved-memory-percent = 40\n\
          config.client-output-buffer-limit = 'pubsub 64mb 16mb 60'",
     ] {

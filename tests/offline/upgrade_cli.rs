@@ -127,7 +127,7 @@ fn a_configuration_file_needs_no_spec() {
 
 #[test]
 fn a_downgrade_suggests_no_permissions_that_a_user_did_not_have() {
-    let users = "users.default = { passwords = { env = \"PASSWORD\" }, rules = \"~* +@all -@dangerous\" }\n";
+    let users = "users.default = { password = { env = \"PASSWORD\" }, rules = \"~* +@all -@dangerous\" }\n";
     let text = transcript(spec_dir(&format!("{SPEC}{users}")).path(), &["catalog", "--to", "6.2"]);
     // The user may run `ACL WHOAMI`, but no dangerous command. So the advice must not add all of `ACL` or `CONFIG`.
     assert!(!text.contains("+acl ") && !text.contains("+config"), "{text}");

@@ -160,7 +160,7 @@ fn a_wrong_login_stays_with_its_replica() {
     let imported = run_cli(Path::new("."), &["import", "--url", &address, "--follow"]);
     let spec = String::from_utf8(imported.stdout).unwrap();
     assert!(spec.contains("# error: `check` reports peers-locked-out"), "{spec}");
-    assert!(spec.matches("masterauth = ").count() == 1 && !spec.contains("the spec adds"), "{spec}");
+    assert!(spec.matches("masterauth.env = ").count() == 1 && !spec.contains("the spec adds"), "{spec}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::{Checkout, SECRET, SPEC, spec_with_template};
 
-const KEYSPACE: &str = "users.app = { passwords = { env = 'APP' }, keyspaces = ['carts'] }\n\
+const KEYSPACE: &str = "users.app = { password = { env = 'APP' }, keyspaces = ['carts'] }\n\
                         [keyspaces.carts]\ndeployment = 'cache'\nkey = 'cart:{id:int}'\nttl = '1h'\n";
 
 /// GitHub Actions runs `::command::` and `##[command]` in a job's log, and Azure Pipelines runs `##vso[command]`.

@@ -76,7 +76,7 @@ fn diff_shows_passwords_as_references() {
     let checkout = Checkout::new();
     for (file, reference) in [("old.toml", "env = 'OLD'"), ("new.toml", "env = 'NEW', hashed = true")] {
         checkout
-            .write(file, &format!("{SPEC}users.a = {{ rules = '+get', passwords = {{ {reference} }} }}\n"));
+            .write(file, &format!("{SPEC}users.a = {{ rules = '+get', password = {{ {reference} }} }}\n"));
     }
     let output = checkout.command("", "diff old.toml new.toml --format json").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);

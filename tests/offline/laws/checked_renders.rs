@@ -42,9 +42,9 @@ const UNRENDERABLE: [(&str, &str); 8] = [
     (
         "redis-cloud",
         "[redis.a-b]\nplatform = 'redis-cloud'\nversion = '7.2'\nCACHE\n\
-         users.c = { passwords.env = 'C', rules = '~* +get' }\n\
+         users.c = { password.env = 'C', rules = '~* +get' }\n\
          [redis.a]\nplatform = 'redis-cloud'\nversion = '7.2'\nCACHE\n\
-         users.b-c = { passwords.env = 'B', rules = '~* +get' }",
+         users.b-c = { password.env = 'B', rules = '~* +get' }",
     ),
 ];
 

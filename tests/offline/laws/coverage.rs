@@ -377,7 +377,7 @@ fn reports_undefined_name(per: &str, spec_mistake: &str, other_template: &str) -
     const SPEC: &str = "format = 1\nname = 'x'\ntemplates = 'templates'\nhosts.a.address = '127.0.0.1'\n\
         keyspaces.page = { deployment = 's', key = 'page:{id}', type = 'string', ttl = '1h' }\n\
         [redis.s]\nversion = '7.2'\ntopology = 'standalone'\nhosts = ['a']\n\
-        users.app = { passwords.env = 'APP', keyspaces = ['page'] }\n";
+        users.app = { password.env = 'APP', keyspaces = ['page'] }\n";
     let spec =
         format!("{SPEC}{spec_mistake}[artifacts.t]\ntemplate = 't.j2'\nper = '{per}'\npath = 't.txt'\n");
     let files =

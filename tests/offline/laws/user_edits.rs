@@ -79,7 +79,7 @@ fn spec(fleet: &Fleet, platform: &str, rules: &str) -> Option<String> {
     if !passwords.is_empty() {
         let references: Vec<String> =
             passwords.iter().map(|rule| format!("{{ env = \"{}\" }}", &rule[1..])).collect();
-        keys.push(format!("passwords = [{}]", references.join(", ")));
+        keys.push(format!("password = [{}]", references.join(", ")));
     }
     Some(format!("{spec}edited = {{ {} }}\n", keys.join(", ")))
 }

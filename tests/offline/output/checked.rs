@@ -149,7 +149,7 @@ fn assert_differs_without_leak(run: &Run, hash: Option<&str>) {
 #[test]
 fn no_secret_is_shown() {
     let workspace = Workspace::new();
-    let users = "users.app = { passwords = [{ env = \"CW_APP\" }], rules = \"~* +@all\" }\n";
+    let users = "users.app = { password = [{ env = \"CW_APP\" }], rules = \"~* +@all\" }\n";
     let passwords = "requirepass = { env = \"CW_PASSWORD\" }, masterauth = { env = \"CW_AUTH\" }, hz = 10";
     let specs = [spec(1, 10).replace("hz = 10", passwords), spec(1, 10) + users];
     for (number, text) in specs.iter().enumerate() {

@@ -133,7 +133,7 @@ fn known_key_paths_are_included() {
         "redis.*.replication.password",
         "redis.*.sentinel.auth-pass",
         "redis.*.tls.key-file-password",
-        "redis.*.users.*.passwords",
+        "redis.*.users.*.password",
         "sentinels.*.auth.password",
         "sentinels.*.config.sentinel-pass",
     ] {

@@ -330,7 +330,7 @@ fn redacted_in_removed_tables() {
     let dir = canary_spec.dir.path();
     let secret = CANARY.value();
     let base = format!(
-        "[redis.plain.users.gone]\npasswords = [\"{secret}\"]\nrules = [\"on\", \">{secret}\"]\n\
+        "[redis.plain.users.gone]\npassword = [\"{secret}\"]\nrules = [\"on\", \">{secret}\"]\n\
          [redis.plain.config]\nuser = \"gone on >{secret}\"\nmasterauth = \"{secret}\"\n\
          [sentinels.named.config]\nsentinel-pass = \"{secret}\"\n"
     );

@@ -190,7 +190,7 @@ impl CanarySpec {
         text += &self.tls_with_key_password();
         let app_passwords = [self.new_secret_ref(), self.new_secret_ref()];
         text += &format!(
-            "users.app = {{ passwords = [{}], rules = \"~* +@read +role +cluster|slots\" }}\n",
+            "users.app = {{ password = [{}], rules = \"~* +@read +role +cluster|slots\" }}\n",
             app_passwords.join(", ")
         );
         text += &format!(

@@ -122,7 +122,7 @@ fn gate_a_crashed_primary_is_refused_with_every_awk_and_with_broken_tools() {
 fn a_replication_user_that_cannot_ask_the_replicas_gets_a_warning() {
     let mut spec = Spec { hosts: vec![1, 2], ..Spec::new(newest(Engine::Redis), Topology::Replicated) };
     let replica_user =
-        |rules: &str| format!("users.replica = {{ passwords.env = \"REPLICA_1\", rules = \"{rules}\" }}");
+        |rules: &str| format!("users.replica = {{ password.env = \"REPLICA_1\", rules = \"{rules}\" }}");
     spec.set("masteruser", "\"replica\"");
     spec.set("masterauth", "{ env = \"REPLICA_1\" }");
     spec.extra = replica_user("+psync +replconf +ping");

@@ -30,7 +30,7 @@ fn heavy_the_data_of_a_module_survives_restarts_and_a_failover() {
         let dir = temp_dir_with(&[]);
         let mut spec = Spec { modules: vec![modules::notes(dir.path())], ..Spec::new(server, topology) };
         spec.set("\"notes.limit\"", 500);
-        spec.extra = "users.reader = { passwords.env = 'APP', rules = '~* +@notes -notes.set' }".to_owned();
+        spec.extra = "users.reader = { password.env = 'APP', rules = '~* +@notes -notes.set' }".to_owned();
         let mut site = Site::local(spec);
         assert_eq!(on_owner(&site, "NOTES.SET first 400"), 400);
 
@@ -113,7 +113,7 @@ fn up_loads_no_module_that_only_the_spec_names() {
     assert_eq!(site.query::<Vec<redis::Value>>("h1", "MODULE LIST"), []);
 
     // A server cannot start without the module once an ACL rule names the module's command.
-    site.spec.extra += "\nusers.reader = { passwords.env = 'APP', rules = '~* +ft.search' }";
+    site.spec.extra += "\nusers.reader = { password.env = 'APP', rules = '~* +ft.search' }";
     let refused = site.run(&["up"]);
     assert!(refused.code == Some(2) && refused.err.contains("CACHEWRIGHT_MODULES"), "{refused:?}");
 }

@@ -43,7 +43,7 @@ pub(crate) fn spec(server: &Server, sentinel_port: u16, server_port: u16) -> Str
          [{engine}.one.sentinel]\nset = \"main\"\nquorum = 2\nmaster-name = \"{MASTER_NAME}\"\n\
          down-after-milliseconds = 5000\nparallel-syncs = 2\n\
          [{engine}.one.config]\nrepl-diskless-sync-delay = 0\n\
-         [{engine}.one.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~*{all_channels} +@all\"\n"
+         [{engine}.one.users.{ADMIN}]\npassword = [{{ env = \"ADMIN\" }}]\nrules = \"~*{all_channels} +@all\"\n"
     )
 }
 

@@ -14,7 +14,7 @@ use super::fixture::{DriftOptions, differences, render, standalone_spec, version
 fn spec(server: &Server, port: u16) -> String {
     let engine = server.engine.name();
     let selector_user = if server.catalog_version().major >= 7 {
-        "[{engine}.one.users.split]\npasswords = [{ env = \"S\" }]\nrules = \"%R~in:* (%W~out:* +set) +get +config|get\"\n"
+        "[{engine}.one.users.split]\npassword = [{ env = \"S\" }]\nrules = \"%R~in:* (%W~out:* +set) +get +config|get\"\n"
     } else {
         ""
     };
@@ -22,8 +22,8 @@ fn spec(server: &Server, port: u16) -> String {
     format!(
         "format = 1\nname = \"drift\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [{engine}.one]\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {port}\n{}\
-         [{engine}.one.users.harness]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n\
-         [{engine}.one.users.app]\npasswords = [{{ env = \"OLD\" }}, {{ env = \"NEW\" }}]\n\
+         [{engine}.one.users.harness]\npassword = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n\
+         [{engine}.one.users.app]\npassword = [{{ env = \"OLD\" }}, {{ env = \"NEW\" }}]\n\
          rules = \"~app:* ~session:* +@read +@write -@dangerous +client|setname -keys\"\n\
          [{engine}.one.users.gone]\nenabled = false\nrules = \"~* +get\"\n{selector_user}",
         version_and_build(server)

@@ -215,7 +215,7 @@ fn every_design_passes_check_and_its_user_may_run_its_commands() {
         let header = |start| text.lines().find_map(|line| line.strip_prefix(start)).unwrap().trim();
         let policy = header("# Policy:").split(',').next().unwrap();
         let extra = format!(
-            "config = {{ maxmemory = \"64gb\", maxmemory-policy = {policy:?} }}\nusers.app = {{ passwords.env = \"P\", keyspaces = [{name:?}] }}"
+            "config = {{ maxmemory = \"64gb\", maxmemory-policy = {policy:?} }}\nusers.app = {{ password.env = \"P\", keyspaces = [{name:?}] }}"
         );
         let compiled = compile_example(&format!("{BASE_SPEC}{extra}\n{text}"), &[]);
         assert!(compiled.diagnostics.is_empty(), "{}", format_diagnostics(&compiled));
@@ -234,7 +234,7 @@ fn every_design_passes_check_and_its_user_may_run_its_commands() {
 #[test]
 fn another_language_is_another_template() {
     let spec = format!(
-        "templates = \"t\"\n{BASE_SPEC}users.app = {{ passwords.env = \"P\", reads = [\"a-b\"] }}\n\
+        "templates = \"t\"\n{BASE_SPEC}users.app = {{ password.env = \"P\", reads = [\"a-b\"] }}\n\
          [keyspaces.a-b]\ndeployment = \"main\"\nkey = \"k\"\n\
          [artifacts.go]\nper = \"user\"\ntemplate = \"go.j2\"\npath = \"cache.go\""
     );

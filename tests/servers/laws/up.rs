@@ -104,8 +104,8 @@ fn a_server_under_up_differs_from_production_only_as_reported() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_command_that_works_under_up_works_in_production_or_up_says_so() {
     let fleet = Fleet { app_rules: None, settings: Vec::new(), ..fleets(&["standalone"]).remove(0) };
-    let app = "users.app = { passwords.env = 'P', rules = '~app:* +get' }";
-    let admin = "users.admin = { passwords.env = 'P', rules = '~* +@all' }";
+    let app = "users.app = { password.env = 'P', rules = '~app:* +get' }";
+    let admin = "users.admin = { password.env = 'P', rules = '~* +@all' }";
     let observer = "observer = { user = 'observer', password.env = 'P' }";
     let mut failures = 0;
     for logins in [&[][..], &[app], &[app, admin], &[app, admin, observer]] {

@@ -391,7 +391,7 @@ fn a_loading_server_is_alive_but_not_ready_as_root() {
     let project = Project::new(Image::with_memcached(Servers::get(Engine::Redis, "7.4")), |image| {
         format!(
             "format = 1\nname = 'test'\nplatform = 'compose'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
-             container.image = '{image}'\nusers.app = {{ passwords.env = 'APP_PASSWORD', rules = '~* +@all' }}\n\
+             container.image = '{image}'\nusers.app = {{ password.env = 'APP_PASSWORD', rules = '~* +@all' }}\n\
              config = {{ key-load-delay = 30_000, loading-process-events-interval-bytes = 1024 }}\n\
              [memcached.fragments]\nversion = '1.6'\ncontainer.image = '{image}'\n"
         )

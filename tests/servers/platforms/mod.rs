@@ -74,7 +74,7 @@ fn spec(platform: &str, topology: Topology, server: &Server, image: &str) -> Str
          config = {{ maxmemory = '64mb', appendonly = true }}\n\
          replication = {{ user = 'replica', password.env = 'REPLICA_PASSWORD' }}\n\
          observer = {{ user = 'observer', password.env = 'OBSERVER_PASSWORD' }}\n\
-         users.app = {{ passwords.env = 'APP_PASSWORD', rules = '~* +@all' }}\n{topology}\n"
+         users.app = {{ password.env = 'APP_PASSWORD', rules = '~* +@all' }}\n{topology}\n"
     )
 }
 

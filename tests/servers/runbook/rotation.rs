@@ -19,7 +19,7 @@ const CONFIG: &str = "[ENGINE.cache.config]\nrepl-diskless-sync-delay = 0\nsave 
 
 /// The ACL user that the test authenticates as, in deployments that have users.
 const ADMIN: &str =
-    "[ENGINE.cache.users.admin]\npasswords = [{ env = \"ADMIN_PASSWORD\" }]\nrules = \"~* +@all\"\n";
+    "[ENGINE.cache.users.admin]\npassword = [{ env = \"ADMIN_PASSWORD\" }]\nrules = \"~* +@all\"\n";
 
 /// The order in which servers are restarted: replicas first.
 const REPLICAS_FIRST: [&str; 3] = ["b", "c", "a"];
@@ -88,7 +88,7 @@ fn restart_and_expect(testbed: &mut Testbed, user: &str, before: Accepts, after:
 fn app_spec(passwords: &str) -> String {
     format!(
         "{DEPLOYMENT}replication = {{ user = \"replica\", password = {{ env = \"REPLICA_PASSWORD\" }} }}\n{CONFIG}\
-         {ADMIN}[ENGINE.cache.users.app]\npasswords = [{passwords}]\nrules = \"~app:* +@read\"\n"
+         {ADMIN}[ENGINE.cache.users.app]\npassword = [{passwords}]\nrules = \"~app:* +@read\"\n"
     )
 }
 
@@ -132,7 +132,7 @@ fn replication_spec(password: &str, users: &str) -> String {
 
 /// The replicas' user with two passwords.
 const USER_WITH_TWO_PASSWORDS: &str = "[ENGINE.cache.users.replica]\n\
-    passwords = [{ env = \"REPLICA_PASSWORD\" }, { env = \"REPLICA_PASSWORD_NEXT\" }]\n";
+    password = [{ env = \"REPLICA_PASSWORD\" }, { env = \"REPLICA_PASSWORD_NEXT\" }]\n";
 
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
@@ -196,7 +196,7 @@ fn default_login(password: &str) -> Login {
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_one_password_for_all_is_rotated_through_the_default_user() {
     in_parallel(Servers::redis_and_valkey(), |server| {
-        let two_passwords = "[ENGINE.cache.users.default]\npasswords = [{ env = \"SHARED\" }, { env = \"SHARED_NEXT\" }]\n\
+        let two_passwords = "[ENGINE.cache.users.default]\npassword = [{ env = \"SHARED\" }, { env = \"SHARED_NEXT\" }]\n\
                    rules = \"~* CHANNELS+@all\"\n";
         // Redis 6.0 has no rules for channels.
         let channels = if server.version.0 == 6 && server.version.1 == 0 { "" } else { "&* " };

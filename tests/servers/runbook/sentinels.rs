@@ -22,7 +22,7 @@ const SPEC: &str = "[sentinels.main]\nengine = \"ENGINE\"\nversion = \"VERSION\"
     replication = { user = \"replica\", password = { env = \"REPLICA_PASSWORD\" } }\n\
     sentinel = { set = \"main\", quorum = 2, down-after-milliseconds = 3000, failover-timeout = 10000 }\nKEYS\n\
     [ENGINE.cache.config]\nrepl-diskless-sync-delay = 0\nsave = []\n\
-    [ENGINE.cache.users.admin]\npasswords = [{ env = \"ADMIN_PASSWORD\" }]\nrules = \"~* +@all\"\n";
+    [ENGINE.cache.users.admin]\npassword = [{ env = \"ADMIN_PASSWORD\" }]\nrules = \"~* +@all\"\n";
 
 pub(crate) const SECRETS: [(&str, &str); 3] =
     [("ADMIN_PASSWORD", "hunter2"), ("REPLICA_PASSWORD", "r-pw"), ("SENTINEL_PASSWORD", "s-pw")];
@@ -310,7 +310,7 @@ fn rotation_spec(password: &str, users: &str) -> String {
 fn heavy_sentinels_can_always_log_in_while_their_password_is_rotated() {
     in_parallel(servers(), |server| {
         let both_passwords = "[ENGINE.cache.users.sentinel]\n\
-                   passwords = [{ env = \"SENTINEL_PASSWORD\" }, { env = \"SENTINEL_PASSWORD_NEXT\" }]\n";
+                   password = [{ env = \"SENTINEL_PASSWORD\" }, { env = \"SENTINEL_PASSWORD_NEXT\" }]\n";
         let mut fleet = SentinelFleet::start(server, &rotation_spec("SENTINEL_PASSWORD", ""));
         reconnect_sentinels(&fleet);
         let [admin, replica, (name, old_password)] = SECRETS;

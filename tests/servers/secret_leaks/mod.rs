@@ -63,8 +63,8 @@ impl Host {
              replicas = [\"here\"]\nport = {}\nsurvives = \"nothing\"\ndata-dir = \"{root}/data\"\n\
              sentinel = {{ set = \"main\", quorum = 1 }}\n\
              replication = {{ user = \"replica\", password = {{ env = \"REPLICA\" }} }}\n\
-             users.admin = {{ passwords = {{ file = \"{root}/admin\" }}, rules = \"~* &* +@all\" }}\n\
-             users.app = {{ passwords = [{{ env = \"APP\" }}], rules = \"~app:* +@read\" }}\n",
+             users.admin = {{ password = {{ file = \"{root}/admin\" }}, rules = \"~* &* +@all\" }}\n\
+             users.app = {{ password = [{{ env = \"APP\" }}], rules = \"~app:* +@read\" }}\n",
             self.sentinel_port.number(),
             self.ports[0].number(),
         )

@@ -585,7 +585,7 @@ mod tests {
         let spec = format!(
             "{HEAD}[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
              [redis.s.config]\nmaxmemory-polcy = \"noeviction\"\nmasterauth = \"hunter2\"\n\
-             [redis.s.users.app]\npasswords = \"hunter2\"\nrules = \"+@read\"\n"
+             [redis.s.users.app]\npassword = \"hunter2\"\nrules = \"+@read\"\n"
         );
         let mut files = MemoryFiles::new(&[("x.toml", &spec)]);
         let outcome = run(&["x.toml"], &mut files);

@@ -2,7 +2,7 @@
 
 use cachewright_model::spec::raw::{RawTable, RawValue};
 use cachewright_model::spec::{DeploymentSpec, MemcachedSpec, MonitorSpec, SentinelsSpec, Spec};
-use toml_edit::{DocumentMut, Item, Value};
+use toml_edit::{DocumentMut, InlineTable, Item, Value};
 
 /// A table that would make a longer line becomes a section.
 const MAX_INLINE_WIDTH: usize = 100;
@@ -58,7 +58,11 @@ fn to_value(path: &[&str], raw: &RawValue) -> Value {
 
 fn to_inline_table(path: &[&str], table: &RawTable) -> Value {
     let entries = sorted_entries(path, table).into_iter();
-    entries.map(|(key, raw)| (key, to_value(&[path, &[key]].concat(), raw))).collect()
+    let mut inline: InlineTable =
+        entries.map(|(key, raw)| (key, to_value(&[path, &[key]].concat(), raw))).collect();
+    // As in the README: `password.env = "NAME"`.
+    inline.set_dotted(inline.len() == 1 && inline.contains_key("env"));
+    inline.into()
 }
 
 /// Record fields in declaration order, then all other keys by name.

@@ -15,7 +15,7 @@ use cachewright_scan::Stack;
 use cachewright_servers::value::Value;
 
 use super::{Note, Severity, format, notes};
-use crate::to_spec::set_path;
+use crate::to_spec::{password_value, set_path};
 
 /// A spec for the caches of managed services.
 pub struct ImportedCaches {
@@ -263,12 +263,11 @@ fn details(details: &ManagedSpec) -> [(&'static str, Option<RawValue>); 9] {
 
 /// The keys of a user's table.
 fn user_fields(user: &UserSpec) -> [(&'static str, Option<RawValue>); 3] {
-    let passwords =
-        user.passwords.as_ref().map(|all| list(all.0.iter().map(|password| reference(&password.secret))));
+    let password = user.password.as_ref().and_then(|passwords| password_value(&passwords.0));
     [
         ("rules", user.rules.as_ref().and_then(|rules| Some(text(rules.0.first()?)))),
         ("enabled", user.enabled.map(|enabled| RawValue::Bool(enabled.value))),
-        ("passwords", passwords),
+        ("password", password),
     ]
 }
 

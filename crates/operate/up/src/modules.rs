@@ -47,13 +47,6 @@ pub(super) fn rewrite(group: &mut RawTable, deployment: &Deployment) {
     let with_span = |value| RawNode { value, span };
     let text = |text: &str| RawValue::Text(text.to_owned());
     group.entries.remove("modules");
-    // A list in `build.modules` is the older spelling of `modules`, so it goes too. A boolean there only describes the
-    // build.
-    if let Some(build) = group.table_mut("build") {
-        build
-            .entries
-            .retain(|key, entry| key != "modules" || !matches!(entry.value.value, RawValue::List(_)));
-    }
 
     let mut items = Vec::new();
     for module in deployment.spec.declared_modules() {

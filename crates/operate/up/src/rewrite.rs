@@ -406,7 +406,7 @@ impl Rewriter<'_> {
             let password = table([("env", text("LOCAL_ADMIN_PASSWORD"))], span);
             users.set(
                 "local-admin",
-                table([("passwords", password), ("rules", text("~* +@all"))], span),
+                table([("password", password), ("rules", text("~* +@all"))], span),
                 span,
             );
         }

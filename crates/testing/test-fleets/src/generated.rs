@@ -158,8 +158,8 @@ impl Fleet {
         }
         if let Some(rules) = self.app_rules {
             writeln!(spec, "\n[{engine}.cache.users]").unwrap();
-            spec.push_str("admin = { passwords = { env = \"ADMIN_PASSWORD\" }, rules = \"~* +@all\" }\n");
-            writeln!(spec, "app = {{ passwords = {{ env = \"APP_PASSWORD\" }}, rules = \"{rules}\" }}")
+            spec.push_str("admin = { password = { env = \"ADMIN_PASSWORD\" }, rules = \"~* +@all\" }\n");
+            writeln!(spec, "app = {{ password = {{ env = \"APP_PASSWORD\" }}, rules = \"{rules}\" }}")
                 .unwrap();
         }
     }

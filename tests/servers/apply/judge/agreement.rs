@@ -27,7 +27,7 @@ servers = [
     { config.tcp-backlog = 255 },
     { config.appendonly = true },
     { users.app.rules = "~* +@read +@connection" },
-    { users.app.passwords = [{ env = "APP_2" }] },
+    { users.app.password = [{ env = "APP_2" }] },
     { replication.password.env = "REPLICA_2" },
     { server = "redis 8" },
     { server = "valkey 9" },

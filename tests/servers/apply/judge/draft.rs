@@ -229,8 +229,8 @@ impl Draft {
         match login {
             Login::Users => {
                 cache["users"] = json!({
-                    "admin": { "passwords": [secret("ADMIN")], "rules": "~* &* +@all" },
-                    "app": { "passwords": [secret("APP")], "rules": "~* &* +@all -@admin" },
+                    "admin": { "password": [secret("ADMIN")], "rules": "~* &* +@all" },
+                    "app": { "password": [secret("APP")], "rules": "~* &* +@all -@admin" },
                 });
             }
             Login::OnePassword => cache["config"]["requirepass"] = secret("PASSWORD"),
@@ -243,9 +243,8 @@ impl Draft {
         let cache = self.cache();
         let user = if cache["users"].get(preferred).is_some() { preferred } else { "default" };
         let table = &cache["users"][user];
-        // Where the secret can be, in order. Both keys are tried with a list of references, and with a single one.
-        let mut places =
-            vec![&table["passwords"][0], &table["passwords"], &table["password"][0], &table["password"]];
+        // Where the secret can be, in order: in a list of references, or as a single one.
+        let mut places = vec![&table["password"][0], &table["password"]];
         if user == "default" {
             places.push(&cache["config"]["requirepass"]);
             // Without a user, the password of the replicas is that of the server.

@@ -142,7 +142,7 @@ fn password(draft: &mut Draft, random: &mut Random) -> Option<()> {
     let new = format!("NEW_{}", random.below(1000));
     if random.one_in(2) {
         let user = random.pick(&["admin", "app"]);
-        let passwords = draft.cache_mut().pointer_mut(&format!("/users/{user}/passwords"))?.as_array_mut()?;
+        let passwords = draft.cache_mut().pointer_mut(&format!("/users/{user}/password"))?.as_array_mut()?;
         if passwords.len() > 1 {
             passwords.remove(0);
         } else {
@@ -164,7 +164,7 @@ fn password(draft: &mut Draft, random: &mut Random) -> Option<()> {
 fn user(draft: &mut Draft, _: &mut Random) -> Option<()> {
     let users = draft.cache_mut().get_mut("users")?;
     if remove(users, "jobs").is_none() {
-        users["jobs"] = json!({ "passwords": [secret("JOBS")], "rules": "~job:* +@write -@dangerous" });
+        users["jobs"] = json!({ "password": [secret("JOBS")], "rules": "~job:* +@write -@dangerous" });
     }
     Some(())
 }

@@ -20,9 +20,9 @@ fn unwrapped(text: &str) -> String {
 fn logins_work_like_in_redis_cli() {
     let server = server();
     // `reader` has the permissions that `drift` needs, and `pinger` does not.
-    let users = "[redis.one.users.default]\npasswords = [{ env = \"PASSWORD\" }]\nrules = \"~* &* +@all\"\n\
-                 [redis.one.users.reader]\npasswords = [{ env = \"READER\" }]\n\
-                 rules = \"+info +config|get +acl|list\"\n[redis.one.users.pinger]\npasswords = [{ env = \"PINGER\" }]\n\
+    let users = "[redis.one.users.default]\npassword = [{ env = \"PASSWORD\" }]\nrules = \"~* &* +@all\"\n\
+                 [redis.one.users.reader]\npassword = [{ env = \"READER\" }]\n\
+                 rules = \"+info +config|get +acl|list\"\n[redis.one.users.pinger]\npassword = [{ env = \"PINGER\" }]\n\
                  rules = \"+ping\"\n";
     let port = Port::reserve();
     let number = port.number();

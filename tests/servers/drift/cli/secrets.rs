@@ -37,7 +37,7 @@ fn assert_no_secrets(what: &str, run: &Run, code: i32) {
 fn passwords_are_not_in_any_report() {
     let server = server();
     let user = |name: &str, rules: &str| {
-        format!("[redis.one.users.{name}]\npasswords = [{{ env = \"PASSWORD\" }}]\nrules = \"{rules}\"\n")
+        format!("[redis.one.users.{name}]\npassword = [{{ env = \"PASSWORD\" }}]\nrules = \"{rules}\"\n")
     };
     let users = [user("app", "~* +get"), user("default", "~* &* +@all")].concat();
     let extra = format!("masterauth = {{ env = \"PASSWORD\" }}\n{users}");

@@ -119,7 +119,7 @@ fn renewed_secret() {
          config = {{ maxmemory = '64mb', save = [] }}\n\
          container = {{ image = '{}', volume-size = 0, cpu = '10m', tls-secret = 'issued' }}\n\
          tls = {{ cert-file = '/tls/cert', key-file = '/tls/key', ca-cert-file = '/tls/ca' }}\n\
-         users.app = {{ passwords.env = 'APP_PASSWORD', rules = '~* +@all' }}",
+         users.app = {{ password.env = 'APP_PASSWORD', rules = '~* +@all' }}",
         image(Engine::Redis)
     ));
     let options =
@@ -162,8 +162,8 @@ fn standalone_cache() {
          config = {{ maxmemory = '64mb', save = [] }}\n\
          container = {{ image = '{}', volume-size = 0, cpu = '50m', tls-secret = 'issued', exporter = '{EXPORTER_IMAGE}' }}\n\
          tls = {{ port = 6380, cert-file = '/tls/cert', key-file = '/tls/key', ca-cert-file = '/tls/ca' }}\n\
-         users.app = {{ passwords.env = 'APP_PASSWORD', rules = '~* +@all' }}\n\
-         users.exporter = {{ passwords.env = 'OBSERVER_PASSWORD', library = 'redis-exporter' }}",
+         users.app = {{ password.env = 'APP_PASSWORD', rules = '~* +@all' }}\n\
+         users.exporter = {{ password.env = 'OBSERVER_PASSWORD', library = 'redis-exporter' }}",
         image(Engine::Redis)
     ));
     let mut exporter = TcpStream::connect(format!("{}:9121", release.host("cache-0"))).unwrap();

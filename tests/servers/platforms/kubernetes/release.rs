@@ -29,7 +29,7 @@ pub(super) struct Release {
 pub(super) fn spread_spec(topology: Topology, engine: Engine) -> String {
     let text = spec("kubernetes", topology, server(engine), &image(engine));
     let more =
-        "survives = 'zone'\nusers.admin = { passwords.env = 'APP_PASSWORD', rules = '~* +@all' }\ntopology =";
+        "survives = 'zone'\nusers.admin = { password.env = 'APP_PASSWORD', rules = '~* +@all' }\ntopology =";
     // The writer does not log in to sentinels.
     text.replace("topology =", more)
         .replace("[sentinels.main]", "[sentinels.main]\nconfig.protected-mode = false")

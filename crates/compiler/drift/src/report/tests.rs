@@ -33,11 +33,11 @@ maxmemory = "4gb"
 maxmemory-policy = "volatile-lru"
 
 [redis.sessions.users.app]
-passwords = [{ env = "APP_PASSWORD" }]
+password = [{ env = "APP_PASSWORD" }]
 rules = "~session:* +@read"
 
 [redis.sessions.users.admin]
-passwords = [{ env = "ADMIN_PASSWORD" }]
+password = [{ env = "ADMIN_PASSWORD" }]
 rules = "~* &* +@all"
 
 [redis.queue]

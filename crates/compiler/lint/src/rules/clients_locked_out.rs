@@ -188,7 +188,7 @@ mod tests {
     fn servers_that_accept_clients_are_not_reported() {
         for rest in [
             "config.requirepass = { env = \"P\" }\n",
-            "users.app = { passwords = { env = \"P\" }, rules = \"~* +get\" }\n",
+            "users.app = { password = { env = \"P\" }, rules = \"~* +get\" }\n",
             "config.aclfile = \"/etc/users.acl\"\n",
             "config.user = \"metrics off -@all +ping\"\n",
         ] {

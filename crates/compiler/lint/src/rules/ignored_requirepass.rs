@@ -97,7 +97,7 @@ mod tests {
         let none: [&str; 0] = [];
         let password = "config.requirepass = { env = \"P\" }\n";
         let login = "replication = { user = \"r\", password = { env = \"R\" } }\n";
-        let users = "users.app = { passwords = { env = \"A\" }, rules = \"~* +get\" }\n";
+        let users = "users.app = { password = { env = \"A\" }, rules = \"~* +get\" }\n";
         assert_eq!(
             check_with(&format!("{password}{login}")),
             none,
@@ -106,7 +106,7 @@ mod tests {
         assert_eq!(check_with("replication = { password = { env = \"R\" } }\n"), none);
         assert_eq!(check_with(&format!("{password}{login}{users}")), ["ignored-requirepass"]);
         assert_eq!(check_with(&format!("nodes.b.{password}{login}")), ["ignored-requirepass"]);
-        let default_user_toml = "users.default = { passwords = { env = \"D\" }, rules = \"~* +@all\" }\n";
+        let default_user_toml = "users.default = { password = { env = \"D\" }, rules = \"~* +@all\" }\n";
         assert_eq!(check_with(&format!("{password}{login}{default_user_toml}")), ["ignored-requirepass"]);
     }
 }

@@ -74,7 +74,7 @@ mod tests {
     fn the_default_user_must_be_able_to_write_what_others_do() {
         let is_reported = |version, default: &str| {
             let lines = format!(
-                "config.appendonly = true\nusers.app = {{ passwords.env = 'A', rules = '~a:* +@write' }}\n{default}"
+                "config.appendonly = true\nusers.app = {{ password.env = 'A', rules = '~a:* +@write' }}\n{default}"
             );
             rule_names(&standalone_spec("redis", version, &lines)).contains(&"lost-transactions")
         };
@@ -87,7 +87,7 @@ mod tests {
             ("~a:* +@all", false),
             ("~* +@all -@dangerous", false),
         ] {
-            let default = format!("users.default = {{ passwords.env = 'B', rules = '{rules}' }}");
+            let default = format!("users.default = {{ password.env = 'B', rules = '{rules}' }}");
             assert_eq!(is_reported("7.4", &default), expected, "{rules}");
         }
     }

@@ -56,7 +56,7 @@ mod tests {
     use crate::testing::check_standalone;
 
     fn check_acl(version: &str, config: &str, rules: &str) -> Vec<&'static str> {
-        let user = format!("[redis.s.users.app]\npasswords = {{ env = \"P\" }}\nrules = \"{rules}\"");
+        let user = format!("[redis.s.users.app]\npassword = {{ env = \"P\" }}\nrules = \"{rules}\"");
         check_standalone("redis", version, &format!("{config}\n{user}"))
     }
 

@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn one_user_is_enough_if_it_can_log_in() {
-        let other = "[redis.carts.users.other]\npasswords = { env = \"P\" }\nrules = \"~* +set\"\n";
+        let other = "[redis.carts.users.other]\npassword = { env = \"P\" }\nrules = \"~* +set\"\n";
         assert_eq!(check_acl("~* +@hash", other), [""; 0]);
         assert_eq!(check_acl("~* +@hash", &format!("{other}enabled = false\n")), FOUND);
     }

@@ -342,7 +342,7 @@ mod tests {
     fn servers_that_authenticate_clients_are_not_open() {
         for closed in [
             "config.requirepass = { env = \"P\" }\n",
-            "users.app = { passwords = { env = \"P\" }, rules = \"~* +get\" }\n",
+            "users.app = { password = { env = \"P\" }, rules = \"~* +get\" }\n",
             "users.default = { rules = \"nopass +ping +info\" }\n",
             "config.aclfile = \"/etc/users.acl\"\n",
             "tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/ca\" }\n",

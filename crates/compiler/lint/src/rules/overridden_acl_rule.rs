@@ -320,7 +320,7 @@ mod tests {
     }
 
     fn rules(version: &str, rules: &str) -> Vec<String> {
-        titles(version, &format!("passwords = {{ env = \"P\" }}\nrules = \"{rules}\""))
+        titles(version, &format!("password = {{ env = \"P\" }}\nrules = \"{rules}\""))
     }
 
     #[test]
@@ -396,17 +396,17 @@ mod tests {
         assert_eq!(rules("7.2", "nopass ~* +get").len(), 1);
         assert_eq!(titles("7.2", "rules = \"nopass ~* +get\""), [""; 0]);
         assert_eq!(
-            titles("7.2", "enabled = false\npasswords = { env = \"P\" }\nrules = \"on ~* +get\""),
+            titles("7.2", "enabled = false\npassword = { env = \"P\" }\nrules = \"on ~* +get\""),
             ["`app` is on although `enabled = false`: `on` in its rules wins"]
         );
-        assert_eq!(titles("7.2", "passwords = { env = \"P\" }\nrules = \"off ~* +get\""), [""; 0]);
+        assert_eq!(titles("7.2", "password = { env = \"P\" }\nrules = \"off ~* +get\""), [""; 0]);
     }
 
     #[test]
     fn broken_rules_are_reported_once() {
         let spec = "format = 1\nname = \"x\"\n[hosts]\na = { address = \"127.0.0.1\" }\n\
              [redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
-             users.app = { passwords = { env = \"P\" }, rules = \"+info -@dangerous +nope\" }\n";
+             users.app = { password = { env = \"P\" }, rules = \"+info -@dangerous +nope\" }\n";
         let names: Vec<_> = diagnose(spec).iter().map(|diagnostic| diagnostic.rule.name).collect();
         assert_eq!(names, ["invalid-acl"]);
     }

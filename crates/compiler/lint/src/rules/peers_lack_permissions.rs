@@ -279,7 +279,7 @@ mod tests {
     const LOGIN: &str = "replication = { user = \"r\", password = { env = \"R\" } }\n";
 
     fn user(name: &str, rules: &str) -> String {
-        format!("users.{name} = {{ passwords = {{ env = \"U_{name}\" }}, rules = \"{rules}\" }}\n")
+        format!("users.{name} = {{ password = {{ env = \"U_{name}\" }}, rules = \"{rules}\" }}\n")
     }
 
     #[test]
@@ -339,7 +339,7 @@ mod tests {
     fn a_disabled_user_cannot_log_in() {
         assert_eq!(rule_names(&spec(AUTH, &format!("{LOGIN}users.r.enabled = false\n"), "")), LACKS);
         let default_login = "replication = { password = { env = \"D\" } }\n\
-                       users.default = { passwords = { env = \"D\" }, rules = \"~* +@read +role\" }\n";
+                       users.default = { password = { env = \"D\" }, rules = \"~* +@read +role\" }\n";
         assert_eq!(rule_names(&spec(AUTH, default_login, "")), LACKS);
         let by_hand = format!("config.masterauth = {{ env = \"D\" }}\n{}", user("app", "~* +get +role"));
         assert_eq!(rule_names(&spec(AUTH, &by_hand, "")), LACKS, "declared users turn the default user off");

@@ -255,7 +255,7 @@ mod tests {
 
     const NONE: [&str; 0] = [];
     const LOCKED: [&str; 1] = ["peers-locked-out"];
-    const USERS: &str = "users.app = { passwords = [{ env = \"P\" }], rules = \"~* +@read +role\" }\n";
+    const USERS: &str = "users.app = { password = [{ env = \"P\" }], rules = \"~* +@read +role\" }\n";
     const REPLICATION: &str = "replication = { user = \"replica\", password = { env = \"R\" } }\n";
 
     /// The finding for servers without authentication.

@@ -100,7 +100,7 @@ mod tests {
     use crate::testing::{diagnose, rule_names, standalone_spec};
 
     fn spec(engine: &str, version: &str, rules: &str) -> String {
-        let user = format!("[{engine}.s.users.app]\npasswords = {{ env = \"P\" }}\nrules = \"{rules}\"");
+        let user = format!("[{engine}.s.users.app]\npassword = {{ env = \"P\" }}\nrules = \"{rules}\"");
         standalone_spec(engine, version, &user)
     }
 

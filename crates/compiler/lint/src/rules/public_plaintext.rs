@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn public_addresses_need_tls() {
-        let users = "users.app = { passwords = { env = \"P\" }, rules = \"~* +get\" }\n";
+        let users = "users.app = { password = { env = \"P\" }, rules = \"~* +get\" }\n";
         assert_eq!(redis("8.8.4.4", users), PLAIN);
         assert_eq!(redis("2a00:1450::1", users), PLAIN);
         for private in ["10.0.0.1", "192.0.2.7", "fd00::1", "cache.example.org"] {

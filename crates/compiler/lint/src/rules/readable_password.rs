@@ -113,7 +113,7 @@ mod tests {
         let observer = "observer = { user = \"o\", password = { env = \"O\" } }\n";
         let dedicated = "replication = { user = \"r\", password = { env = \"R\" } }\n";
         let shared = "replication = { password = { env = \"R\" } }\n";
-        let default_user_toml = "users.default = { passwords = { env = \"D\" }, rules = \"~* &* +@all\" }\n";
+        let default_user_toml = "users.default = { password = { env = \"D\" }, rules = \"~* &* +@all\" }\n";
         let none: [&str; 0] = [];
         assert_eq!(check(&format!("{observer}{dedicated}{default_user_toml}")), none);
         assert_eq!(check(shared), none, "there is no observer");
@@ -132,7 +132,7 @@ mod tests {
             check(&format!("{dedicated}{default_user_toml}{exporter}{password}"))
                 .contains(&"readable-password")
         );
-        let app = "users.app = { passwords = { env = \"A\" }, rules = \"~* &* +@all\" }\n";
+        let app = "users.app = { password = { env = \"A\" }, rules = \"~* &* +@all\" }\n";
         let explicit = "config.masteruser = \"app\"\nconfig.masterauth = { env = \"A\" }\n";
         assert_eq!(check(&format!("{observer}{explicit}{app}")), ["readable-password"]);
     }

@@ -106,9 +106,8 @@ mod tests {
     #[test]
     fn each_pair_is_reported_once() {
         let none: [&str; 0] = [];
-        let user = |name: &str, env: &str| {
-            format!("users.{name} = {{ passwords = [{env}], rules = \"~* +get\" }}\n")
-        };
+        let user =
+            |name: &str, env: &str| format!("users.{name} = {{ password = [{env}], rules = \"~* +get\" }}\n");
         let login = "replication = { user = \"r\", password = { env = \"R\" } }\n";
         let a = "{ env = \"A\" }";
         let b = "{ env = \"B\" }";
@@ -126,6 +125,6 @@ mod tests {
         let three = format!("{login}{}{}{}", user("one", a), user("two", a), user("three", a));
         assert_eq!(check_replicated(&three), ["same-password", "same-password"]);
         // The user is only declared to keep its old password.
-        assert_eq!(check_replicated(&format!("{login}users.r = {{ passwords = [{b}] }}\n")), none);
+        assert_eq!(check_replicated(&format!("{login}users.r = {{ password = [{b}] }}\n")), none);
     }
 }

@@ -386,7 +386,7 @@ mod tests {
         assert_eq!(two_deployments(ONE_HOST, &with_aof, &format!("{shared}{aof}")), SHARED);
         let elsewhere = "\nconfig.appenddirname = \"t\"";
         assert_eq!(two_deployments(ONE_HOST, &with_aof, &format!("{shared}{aof}{elsewhere}")), NONE);
-        let users = "\nusers.app = { passwords = [{ env = \"P\" }], rules = \"~* +get\" }";
+        let users = "\nusers.app = { password = [{ env = \"P\" }], rules = \"~* +get\" }";
         assert_eq!(two_deployments(ONE_HOST, &format!("{named}{users}"), &format!("{shared}{users}")), NONE);
     }
 

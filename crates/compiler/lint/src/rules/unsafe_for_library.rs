@@ -94,7 +94,7 @@ mod tests {
         let titles = |library: &str, config: &str| {
             let spec = format!(
                 "format = 1\nname = 'x'\nhosts.a.address = '127.0.0.1'\n[redis.main]\nversion = '7.2'\ntopology = 'standalone'\n\
-             hosts = ['a']\nconfig = {{ maxmemory = '1gb', {config} }}\nusers.app = {{ library = '{library}', passwords.env = 'P' }}"
+             hosts = ['a']\nconfig = {{ maxmemory = '1gb', {config} }}\nusers.app = {{ library = '{library}', password.env = 'P' }}"
             );
             let found =
                 crate::testing::diagnose(&spec).into_iter().filter(|diagnostic| diagnostic.rule == RULE);

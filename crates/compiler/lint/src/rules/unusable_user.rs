@@ -236,7 +236,7 @@ mod tests {
         found.into_iter().next().map(|diagnostic| diagnostic.title)
     }
 
-    const PASSWORD: &str = "passwords = { env = \"P\" }\n";
+    const PASSWORD: &str = "password = { env = \"P\" }\n";
 
     #[test]
     fn users_who_cannot_log_in() {
@@ -288,9 +288,9 @@ mod tests {
     #[test]
     fn unreadable_values_are_reported_once() {
         for broken in [
-            "passwords = \"pw\"\nrules = \"~* +get\"",
-            "passwords = { env = \"P\" }\nrules = 3",
-            "passwords = 3",
+            "password = \"pw\"\nrules = \"~* +get\"",
+            "password = { env = \"P\" }\nrules = 3",
+            "password = 3",
             "rules = \"+nope\"",
         ] {
             assert_eq!(rule_names(&spec("7.2", broken)).len(), 1, "{broken}");

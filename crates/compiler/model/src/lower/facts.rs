@@ -246,7 +246,7 @@ mod tests {
     /// A version that the catalog does not know, so that only `FACTS` describes it. Appended text is on line 12.
     const SPEC: &str = "format = 1\nname = \"x\"\nfacts = [\"redis.toml\"]\n[hosts]\na = { address = \"127.0.0.1\" }\n\
         [redis.s]\nversion = \"99.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n\
-        users.app = { passwords = { env = \"APP\" }, rules = \"~a:* +frob +@read -@dangerous\" }\n[redis.s.config]\n";
+        users.app = { password = { env = \"APP\" }, rules = \"~a:* +frob +@read -@dangerous\" }\n[redis.s.config]\n";
     /// Adds the setting `frob-level` (line 5) and the command `frob`, and removes the setting `hz` (line 6).
     const FACTS: &str = "format = 1\nengine = \"redis\"\nversion = \"99.2.5\"\n[settings]\n\
         frob-level = { kind = { enum = [\"low\", \"high\"] }, default = \"low\" }\nhz = false\n[commands]\nfrob = \"fast read\"\n";

@@ -4,9 +4,7 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, builtin, quoted_l
 use cachewright_servers::catalog::image::ImageReference;
 use cachewright_servers::catalog::managed::ManagedService;
 use cachewright_servers::catalog::{Engine, Feature, Modules, Release, module};
-use cachewright_servers::names::LOADMODULE;
 
-use super::config::MergedConfig;
 use super::derived::{DerivedSetting, module_lines};
 use crate::spec::{DeclaredModule, DeploymentSpec, Platform};
 
@@ -24,13 +22,10 @@ pub(super) fn loadmodule(
     name: &Spanned<String>,
     spec: &DeploymentSpec,
     engine: Engine,
-    explicit: &MergedConfig,
     diagnostics: &mut Diagnostics,
 ) -> Option<DerivedSetting> {
     let modules = spec.declared_modules();
-    // `build.modules` used to load nothing, so such a spec may have its own lines.
-    let has_own_lines = spec.modules.is_none() && explicit.settings.get(LOADMODULE).is_some();
-    if modules.is_empty() || has_own_lines {
+    if modules.is_empty() {
         return None;
     }
     let platform = spec.platform.map_or_else(Platform::default, |platform| platform.value);

@@ -211,8 +211,6 @@ impl Expander<'_> {
         let managed = record.managed.as_ref();
         let has_tls = managed.and_then(|managed| managed.tls).unwrap_or(Spanned::new(true, group.span));
         record.tls = has_tls.value.then(|| Spanned::new(TlsSpec::default(), has_tls.span));
-        // `build.modules` is the older spelling of `modules`. Save it before `build` is dropped.
-        record.modules = Some(Spanned::new(record.declared_modules().to_vec(), group.span));
         // Without users, a replication login for the default user is also the password of the clients, who still need it.
         let has_users = !record.users.is_empty();
         record

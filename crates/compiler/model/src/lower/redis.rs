@@ -148,7 +148,7 @@ fn deployment(
     let mut derived_settings =
         derived::deployment_settings(spec, topology, replication.as_ref(), tls.as_ref());
     derived_settings.extend(derived::defaults(&explicit, spec, topology.value));
-    derived_settings.extend(modules::loadmodule(name, spec, engine, &explicit, lowering.diagnostics));
+    derived_settings.extend(modules::loadmodule(name, spec, engine, lowering.diagnostics));
     derived_settings.retain(|setting| !platform.is_managed() || derived::is_managed_setting(setting));
     derived::add(lowering, &mut shared, &[&explicit], derived_settings, context);
 

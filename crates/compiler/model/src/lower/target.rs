@@ -6,7 +6,7 @@ use cachewright_servers::catalog::{
 };
 
 use super::facts::LearnedCatalogs;
-use crate::spec::{BuildSpec, LoadedModules};
+use crate::spec::BuildSpec;
 
 /// The default build: that of the official container images.
 const DEFAULT_BUILD: Build = Build { tls: true, defrag: true, systemd: true, modules: Modules::NONE };
@@ -55,11 +55,7 @@ pub(super) fn lower_build(spec: Option<&BuildSpec>) -> Build {
         tls: flag_or(spec.tls, DEFAULT_BUILD.tls),
         defrag: flag_or(spec.defrag, DEFAULT_BUILD.defrag),
         systemd: flag_or(spec.systemd, DEFAULT_BUILD.systemd),
-        // A list is lowered with the deployment's `modules`.
-        modules: match spec.modules.as_ref().map(|modules| &modules.value) {
-            Some(LoadedModules::Any(true)) => Modules::ANY,
-            _ => DEFAULT_BUILD.modules,
-        },
+        modules: if flag_or(spec.modules, false) { Modules::ANY } else { DEFAULT_BUILD.modules },
     }
 }
 

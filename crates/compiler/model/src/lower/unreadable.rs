@@ -109,14 +109,13 @@ impl Lowering<'_> {
         names.iter().any(|name| self.spec.profiles.get(name).is_none_or(|profile| profile.config.is_none()))
     }
 
-    /// Whether a user has a key, such as `passwords`, `rules` or `enabled`, that could not be read.
+    /// Whether a user has a key, such as `password`, `rules` or `enabled`, that could not be read.
     fn user_unreadable(&self, deployment: &Spanned<String>, name: &str, user: &UserSpec) -> bool {
         let Some(record) = self.raw_deployment(deployment).and_then(|table| raw_record(table, "users", name))
         else {
             return self.has_unreadable_layer;
         };
         let fields = [
-            ("passwords", user.passwords.is_some()),
             ("password", user.password.is_some()),
             ("rules", user.rules.is_some()),
             ("library", user.library.is_some()),

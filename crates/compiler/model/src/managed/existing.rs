@@ -189,7 +189,7 @@ impl ExistingCache {
         }
         if !passwords.is_empty() {
             let passwords = passwords.into_iter().map(|secret| Spanned::new(secret.into(), span));
-            user.passwords = Some(Spanned::new(OneOrMany(passwords.collect()), span));
+            user.password = Some(Spanned::new(OneOrMany(passwords.collect()), span));
         }
         self.users.insert(Spanned::new(name.to_owned(), span), user);
     }

@@ -10,7 +10,8 @@ use cachewright_diagnostic::{
 };
 
 use super::decode::unknown_key;
-use super::merge::{extract_unset, merge_into, normalize_passwords};
+use super::merge::{extract_unset, merge_into};
+use super::migration;
 use super::parse::parse;
 use super::raw::{RawEntry, RawTable, RawValue};
 use super::scalars::{OneOrMany, literal_secret_error};
@@ -169,7 +170,7 @@ impl Loader<'_> {
             }
         };
         extract_unset(&mut table, self.diagnostics);
-        normalize_passwords(&mut table);
+        migration::report(&mut table, self.diagnostics);
 
         self.stack.push(OpenLayer { path: normalize(path), extends_span: None });
         for (base, span) in self.take_extended_paths(&mut table) {

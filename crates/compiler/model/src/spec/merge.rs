@@ -19,9 +19,6 @@ pub const UNSET: Field = Field {
     shape: Vec::<Spanned<String>>::shape,
 };
 
-const PASSWORD: &str = "password";
-const PASSWORDS: &str = "passwords";
-
 /// Moves the `unset` lists of a new layer from the entries to [`RawTable::unset`].
 pub(super) fn extract_unset(table: &mut RawTable, diagnostics: &mut Diagnostics) {
     if let Some(entry) = table.entries.remove(UNSET.key) {
@@ -99,28 +96,12 @@ fn apply_unset(table: &mut RawTable, mut unset: Unset, secrets: &mut Vec<Span>) 
         }
     }
 
-    // `normalize_passwords` has renamed the `password` of a user.
-    let key = if name == PASSWORD && table.get(PASSWORD).is_none() { PASSWORDS } else { &name };
-    let removed = table.entries.remove(key);
-    secrets.extend(removed.iter().flat_map(|entry| literal_secrets(key, &entry.value)));
+    let removed = table.entries.remove(&name);
+    secrets.extend(removed.iter().flat_map(|entry| literal_secrets(&name, &entry.value)));
     unset.removed_entry |= removed.is_some();
     // The name is kept for later: `config` applies it to profiles, and decoding reports it if it removed nothing.
     table.unset.retain(|earlier| earlier.name.value != name);
     table.unset.push(unset);
-}
-
-/// Renames each user's `password` to `passwords`, so that either spelling overrides the other in a layer below.
-pub(super) fn normalize_passwords(root: &mut RawTable) {
-    for engine in ["redis", "valkey"] {
-        let deployments = root.table_mut(engine).into_iter().flat_map(RawTable::tables_mut);
-        for user in deployments.filter_map(|table| table.table_mut("users")).flat_map(RawTable::tables_mut) {
-            if user.get(PASSWORDS).is_none()
-                && let Some(entry) = user.entries.remove(PASSWORD)
-            {
-                user.entries.insert(PASSWORDS.to_owned(), entry);
-            }
-        }
-    }
 }
 
 /// Whether `overlay` turns `{ env = … }` into `{ file = … }` or the reverse. It then replaces `base` instead of being

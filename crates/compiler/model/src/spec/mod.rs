@@ -11,6 +11,7 @@ mod key_template;
 mod load;
 mod memory_files;
 mod merge;
+mod migration;
 mod misplaced;
 mod names;
 pub mod parse;
@@ -50,7 +51,7 @@ pub use self::records::{
 };
 pub(crate) use self::records::{
     Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,
-    LoadedModules, ObserverSpec, PinRole, ReplicaOfSpec, Scores, ServiceSpec, ValueEncoding,
+    ObserverSpec, PinRole, ReplicaOfSpec, Scores, ServiceSpec, ValueEncoding,
 };
 pub(crate) use self::scalars::{ByteSize, CLOSED_PORT_HELP, OneOrMany, literal_secret_error};
 pub use self::scalars::{Date, HostPort, Port, SecretRef, SecretTable, UserPassword, is_reserved_variable};
@@ -140,7 +141,7 @@ mod tests {
         let diagnostics = diagnose(
             "format = 1\nname = \"x\"\nhosts.a.address = '127.0.0.1'\n[redis.s]\nhosts = ['a']\n\
              version = \"7.2\"\ntopology = \"standalone\"\n\
-             users.app.passwords = [\"hunter2\"]\n",
+             users.app.password = [\"hunter2\"]\n",
         );
         assert_eq!(
             diagnostics.iter().map(|diagnostic| diagnostic.rule.name).collect::<Vec<_>>(),

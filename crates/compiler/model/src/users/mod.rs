@@ -135,7 +135,7 @@ fn declared_user(
     inputs: &UserInputs<'_>,
     diagnostics: &mut Diagnostics,
 ) -> User {
-    let passwords = declared_passwords(spec, diagnostics);
+    let passwords = spec.password.as_ref().map_or_default(|passwords| passwords.0.clone());
     let mut user = User::new(name.clone(), passwords, vec![enabled_rule(spec, name.span)], None);
     // The rules of a derived user are generated, so the spec must not have any.
     if let (Some(derived), Some(rules)) = (derived, &spec.rules) {
@@ -148,21 +148,6 @@ fn declared_user(
         merge(&mut user, derived);
     }
     user
-}
-
-fn declared_passwords(spec: &UserSpec, diagnostics: &mut Diagnostics) -> Vec<Spanned<UserPassword>> {
-    if let (Some(single), Some(list)) = (&spec.password, &spec.passwords) {
-        diagnostics.push(
-            Diagnostic::new(
-                builtin::INVALID_FIELD,
-                single.span,
-                "a user has both `password` and `passwords`",
-            )
-            .related(list.span, "`passwords` is set here")
-            .help("list all passwords in `password`, and remove `passwords`"),
-        );
-    }
-    spec.passwords.iter().chain(&spec.password).flat_map(|list| list.value.0.clone()).collect()
 }
 
 /// Adds the rules for a user's keyspaces and libraries, followed by its own.

@@ -80,7 +80,7 @@ fn declaring_users_turns_the_default_user_off() {
     let (users, found) = lower(
         "redis",
         "7.2",
-        "users.app = { passwords = [{ env = \"A\" }, { env = \"B\" }], rules = [\"~app:*\", \"+@read -@dangerous\"] }\n\
+        "users.app = { password = [{ env = \"A\" }, { env = \"B\" }], rules = [\"~app:*\", \"+@read -@dangerous\"] }\n\
          users.gone = { enabled = false }",
     );
     assert_eq!(found, []);
@@ -197,7 +197,7 @@ fn permissions_are_derived() {
     assert!(lower("valkey", "8.0", login).0[1].contains("+sync"));
     // A derived user may also be declared, to give it additional passwords.
     let (users, found) =
-        lower("redis", "7.2", &format!("{login}\nusers.sync.passwords = [{{ env = \"OLD\" }}]"));
+        lower("redis", "7.2", &format!("{login}\nusers.sync.password = [{{ env = \"OLD\" }}]"));
     assert_eq!(found, []);
     assert!(users[1].ends_with("+role +info|keyspace +info|replication (2 passwords)"), "{users:?}");
     let (_, found) = lower("redis", "7.2", &format!("{login}\nusers.sync.rules = \"+@all\""));
@@ -227,7 +227,7 @@ fn an_observer_does_not_change_the_default_user() {
     let replication = format!("{observer}\nreplication = {{ password = {{ env = \"R\" }} }}");
     let (lines, _) = lower("redis", "7.2", &replication);
     assert_eq!(lines, ["user default on ~* &* +@all (1 passwords)", observer_line]);
-    let users = format!("{observer}\n[redis.d.users.a]\npasswords = {{ env = \"A\" }}");
+    let users = format!("{observer}\n[redis.d.users.a]\npassword = {{ env = \"A\" }}");
     let (lines, _) = lower("redis", "7.2", &users);
     assert!(lines.contains(&"user default off (0 passwords)".to_owned()), "{lines:?}");
     let (_, diagnostics) = lower("redis", "7.2", &observer.replace("\"o\"", "\"default\""));

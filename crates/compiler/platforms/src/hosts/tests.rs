@@ -74,7 +74,7 @@ fn sandbox_allows_paths_needed_at_startup() {
         ("service = { binary = \"/tmp/redis-server\" }\n", "yes", "no"),
         ("config.requirepass = { file = \"/root/password\" }\n", "read-only", "yes"),
         (
-            "users.app = { rules = [\"on\"], passwords = [{ file = \"/root/password\" }] }\n",
+            "users.app = { rules = [\"on\"], password = [{ file = \"/root/password\" }] }\n",
             "read-only",
             "yes",
         ),

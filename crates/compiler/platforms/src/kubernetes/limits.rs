@@ -255,7 +255,8 @@ fn exporter(node: &AnyNode<'_>) -> Option<Diagnostic> {
         return None;
     }
     let title = format!("the exporter of `{}` has no user to log in as", node.group_name().value);
-    let help = "add `users.exporter = { library = \"redis-exporter\", passwords = { env = \"EXPORTER_PASSWORD\" } }`";
+    let help =
+        "add `users.exporter = { library = \"redis-exporter\", password = { env = \"EXPORTER_PASSWORD\" } }`";
     Some(unsupported(image.span, title, help))
 }
 

@@ -120,7 +120,7 @@ fn transactions_survive_a_restart_although_the_default_user_is_off() {
     for server in Servers::supported().filter(|server| server.engine.is_redis_like()) {
         let spec = format!(
             "format = 1\nname = 't'\nhosts.a.address = '127.0.0.1'\n[{}.s]\nversion = '{}'\ntopology = 'standalone'\nhosts = ['a']\n\
-             config.appendonly = true\nusers.app = {{ passwords.env = 'A', rules = '~* +@all' }}",
+             config.appendonly = true\nusers.app = {{ password.env = 'A', rules = '~* +@all' }}",
             server.engine.name(),
             server.minor()
         );

@@ -132,7 +132,7 @@ fn localize(example: &str, server: &Server, extra_lines: impl Fn(&Model) -> Stri
 fn admin_table(deployment: &Deployment) -> String {
     let engine = deployment.target.engine;
     let name = &deployment.name.value;
-    format!("[{engine}.{name}.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"")
+    format!("[{engine}.{name}.users.{ADMIN}]\npassword = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"")
 }
 
 /// The `build` key that describes the server.
@@ -186,7 +186,7 @@ fn the_newest_versions_start_on_the_nearest_server() {
         let spec = format!(
             "format = 1\nname = \"newest\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n[{known}.s]\n\
              version = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nport = {}\n{}\n\
-             [{known}.s.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n",
+             [{known}.s.users.{ADMIN}]\npassword = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n",
             port.number(),
             build_key(server)
         );
@@ -403,7 +403,7 @@ fn expected_stat_value(name: &str, value: Option<&str>) -> Option<String> {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn odd_passwords_work_exactly_or_are_rejected_clearly() {
-    let users = format!("users.{ADMIN} = {{ passwords = [{{ env = \"P\" }}], rules = \"~* +@all\" }}");
+    let users = format!("users.{ADMIN} = {{ password = [{{ env = \"P\" }}], rules = \"~* +@all\" }}");
     // A password that is rejected for `requirepass` may be valid for an ACL user, so test them separately.
     let logins = [(None, "replication = { password = { env = \"P\" } }"), (Some(ADMIN), users.as_str())];
     for server in Servers::redis_and_valkey() {
@@ -483,7 +483,7 @@ fn the_local_sentinel_set_fails_over() {
                 "[{engine}.sessions.config]\nrepl-diskless-sync-delay = 0\n\
                  [{engine}.sessions.replication]\nuser = \"replica\"\npassword = {{ env = \"REPLICA\" }}\n\
                  [sentinels.main.auth]\nuser = \"sentinel\"\npassword = {{ env = \"SENTINEL\" }}\n\
-                 [{engine}.sessions.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n"
+                 [{engine}.sessions.users.{ADMIN}]\npassword = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\"\n"
             )
         });
         let fleet = LocalFleet::render(&local.spec_files, &local.spec_path, Some(Passwords::default()))

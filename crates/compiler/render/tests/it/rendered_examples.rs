@@ -56,7 +56,7 @@ fn outputs_stay_short() {
     let cache = count_rendered_lines(
         "format = 1\nname = 'x'\nplatform = 'kubernetes'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
          purpose = 'cache'\nconfig = { maxmemory = '1gb', maxmemory-policy = 'allkeys-lru', save = [] }\n\
-         users.app = { passwords.env = 'P', rules = '~* +@all' }",
+         users.app = { password.env = 'P', rules = '~* +@all' }",
     );
     assert!(cache <= 700, "{cache}");
 
@@ -67,7 +67,7 @@ fn outputs_stay_short() {
                 "format = 1\nname = 'x'\nplatform = '{platform}'\n\
                  hosts = {{ a.address = '10.0.0.1', b.address = '10.0.0.2', c.address = '10.0.0.3' }}\n\
                  [redis.cache]\nversion = '7.4'\ntopology = 'cluster'\nhosts = ['a', 'b', 'c']\nshards = {shards}\nreplicas = 1\n\
-                 replication = {{ user = 'replica', password.env = 'R' }}\nusers.app = {{ passwords.env = 'P', rules = '~* +@all' }}"
+                 replication = {{ user = 'replica', password.env = 'R' }}\nusers.app = {{ password.env = 'P', rules = '~* +@all' }}"
             ))
         });
         assert!(four - three <= 400, "{platform}: {three} and {four}");

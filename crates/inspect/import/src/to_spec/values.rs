@@ -1,6 +1,6 @@
 //! Writes typed settings and users in the form that a spec has for them.
 
-use cachewright_diagnostic::Span;
+use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::spec::{SecretRef, UserPassword};
 use cachewright_model::{ConfigValue, SettingKey, User};
@@ -106,14 +106,20 @@ pub(crate) fn user_record(user: &User) -> RawTable {
     if !is_enabled {
         record.set("enabled", RawValue::Bool(false), span);
     }
-    if !user.passwords.is_empty() {
-        let passwords = user.passwords.iter().map(|password| password_node(&password.value, password.span));
-        record.set("passwords", RawValue::List(passwords.collect()), span);
+    if let Some(password) = password_value(&user.passwords) {
+        record.set("password", password, span);
     }
     if !rules.is_empty() {
         record.set("rules", RawValue::Text(String::from_utf8_lossy_owned(rules.join(&b' '))), span);
     }
     record
+}
+
+/// The value of a user's `password`, which is only a list for several passwords.
+pub(crate) fn password_value(passwords: &[Spanned<UserPassword>]) -> Option<RawValue> {
+    let nodes = passwords.iter().map(|password| password_node(&password.value, password.span));
+    let mut nodes: Vec<RawNode> = nodes.collect();
+    if nodes.len() > 1 { Some(RawValue::List(nodes)) } else { Some(nodes.pop()?.value) }
 }
 
 fn password_node(password: &UserPassword, span: Span) -> RawNode {

@@ -35,11 +35,11 @@ appendonly = true
 maxclients = 1000
 
 [redis.sessions.users.app]
-passwords = [{ env = "APP_PASSWORD" }]
+password = [{ env = "APP_PASSWORD" }]
 rules = "~session:* +@read +@write +@connection -@dangerous"
 
 [redis.sessions.users.old]
-passwords = [{ env = "OLD_PASSWORD" }]
+password = [{ env = "OLD_PASSWORD" }]
 rules = "~* +@read"
 
 [valkey.catalog]

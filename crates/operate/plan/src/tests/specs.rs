@@ -25,7 +25,7 @@ topology = "replicated"
 initial-primary = "a"
 replicas = ["b"]
 replication = { user = "replica", password = { env = "REPLICA" } }
-users.app = { passwords = [{ env = "APP" }], rules = "~* +@read" }
+users.app = { password = [{ env = "APP" }], rules = "~* +@read" }
 
 [redis.cache.config]
 maxmemory = "1gb"
@@ -85,7 +85,7 @@ fn an_upgrade_only_sets_live_what_the_running_version_accepts() {
     let old = SPEC.replace("7.2", "6.2");
     // 6.2 lacks the first setting, the last flag of the second, and selectors.
     let settings = "maxmemory-clients = \"100mb\"\nnotify-keyspace-events = \"En\"\nhz = 20\n";
-    let user = "users.new = { passwords = [{ env = \"NEW\" }], rules = \"~a +get (~b +set)\" }\nusers.app";
+    let user = "users.new = { password = [{ env = \"NEW\" }], rules = \"~a +get (~b +set)\" }\nusers.app";
     let new = SPEC.replace("users.app", user) + settings;
     let steps = described(&between(&old, &new));
     assert_eq!(steps[..2], ["install files for a, b", "set hz to 20 on a, b"]);

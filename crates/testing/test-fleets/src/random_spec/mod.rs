@@ -136,9 +136,8 @@ fn config(max: usize, target: &Target, random: &mut Random) -> String {
 
 /// The tables of the user `harness`, with which tests log in, and of up to two users with random permissions.
 fn users(engine: &str, random: &mut Random) -> String {
-    let mut text = format!(
-        "\n[{engine}.d.users.harness]\npasswords = [{{ env = \"HARNESS\" }}]\nrules = \"~* +@all\"\n"
-    );
+    let mut text =
+        format!("\n[{engine}.d.users.harness]\npassword = [{{ env = \"HARNESS\" }}]\nrules = \"~* +@all\"\n");
     for name in ["app", "batch"].iter().take(random.below(3)) {
         let rules = random.pick(&[
             "~app:* +@read +@write -@dangerous",
@@ -150,7 +149,7 @@ fn users(engine: &str, random: &mut Random) -> String {
         let enabled = if random.one_in(4) { "enabled = false\n" } else { "" };
         write!(
             text,
-            "\n[{engine}.d.users.{name}]\npasswords = [{{ env = \"{}\" }}, {{ file = \"/run/old\" }}]\n{enabled}rules = \"{rules}\"\n",
+            "\n[{engine}.d.users.{name}]\npassword = [{{ env = \"{}\" }}, {{ file = \"/run/old\" }}]\n{enabled}rules = \"{rules}\"\n",
             name.to_uppercase()
         )
         .unwrap();

@@ -2,7 +2,6 @@
 
 use cachewright_diagnostic::{Span, Spanned};
 
-use super::module::LoadedModules;
 use crate::spec::decode::{Decode, Decoder, choice, record, report_wrong_type};
 use crate::spec::host_paths::DataDir;
 use crate::spec::raw::{RawNode, RawValue, Unset};
@@ -157,8 +156,8 @@ record! {
         /// Support for systemd notification (true if absent).
         systemd: optional bool,
         /// `true` if it may have any module, so that unknown settings are accepted. For memcached: the parts of
-        /// special builds, such as the proxy. A list is the older spelling of the deployment's `modules`.
-        modules: optional LoadedModules,
+        /// special builds, such as the proxy.
+        modules: optional bool,
         /// The memory allocator, for memory estimates. If absent, estimates for hosts cover both kinds of jemalloc.
         allocator: optional Allocator,
     }

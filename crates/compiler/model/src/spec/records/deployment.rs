@@ -8,7 +8,7 @@ use super::backup::BackupSpec;
 use super::common::{
     BuildSpec, ConfigTable, CredentialsSpec, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
 };
-use super::module::{DeclaredModule, LoadedModules};
+use super::module::DeclaredModule;
 use super::platform::{ContainerSpec, ManagedSpec, Platform};
 use super::proxy::ProxySpec;
 use super::sentinels::ServerEngine;
@@ -107,24 +107,14 @@ impl DeploymentSpec {
     /// `cachewright-6379`.
     pub const WORK_DIR_PREFIX: &str = "cachewright-";
 
-    /// The modules listed in `modules`, or else in `build.modules`, the older spelling.
+    /// The modules listed in `modules`.
     pub fn declared_modules(&self) -> &[Spanned<DeclaredModule>] {
-        if let Some(modules) = &self.modules {
-            return &modules.value;
-        }
-        match self.build_modules() {
-            Some(LoadedModules::Named(modules)) => modules,
-            _ => &[],
-        }
+        self.modules.as_ref().map_or_default(|modules| modules.value.as_slice())
     }
 
     /// Whether its servers may have modules that it does not list.
     pub fn may_have_any_module(&self) -> bool {
-        self.build_modules() == Some(&LoadedModules::Any(true))
-    }
-
-    fn build_modules(&self) -> Option<&LoadedModules> {
-        Some(&self.build.as_ref()?.modules.as_ref()?.value)
+        self.build.as_ref().and_then(|build| build.modules).is_some_and(|modules| modules.value)
     }
 
     /// The image of its containers.
@@ -332,8 +322,6 @@ record! {
     pub struct UserSpec {
         /// Its password, such as `password.env = "NAME"`. While you rotate it, write a list of two.
         password: optional OneOrMany<UserPassword>,
-        /// Another name for `password`.
-        passwords: optional OneOrMany<UserPassword>,
         /// Its ACL rules: a string with spaces between them, or a list. They follow those that are derived from its
         /// keyspaces and libraries.
         rules: optional OneOrMany<String>,

@@ -34,7 +34,6 @@ pub use self::keyspace::{DataType, Strategy};
 pub(crate) use self::keyspace::{KeyspaceSpec, Scores, ValueEncoding};
 pub use self::memcached::MemcachedSpec;
 pub use self::module::DeclaredModule;
-pub(crate) use self::module::LoadedModules;
 pub(crate) use self::platform::ContainerSpec;
 pub use self::platform::{ManagedSpec, Platform};
 pub use self::root::Spec;

@@ -86,29 +86,3 @@ impl DescribeSyntax for DeclaredModule {
         Shape::AnyOf(vec![ModuleName::shape(), ModuleSpec::shape()])
     }
 }
-
-/// The value of `build.modules`.
-#[derive(Debug, Clone, PartialEq)]
-pub enum LoadedModules {
-    /// `true` for any modules, `false` for none.
-    Any(bool),
-    Named(Vec<Spanned<DeclaredModule>>),
-}
-
-impl Decode for LoadedModules {
-    const EXPECTED: &'static str = "a list of modules, or `true` for any";
-
-    fn decode(node: &RawNode, decoder: &mut Decoder<'_>) -> Option<Self> {
-        match &node.value {
-            RawValue::Bool(any) => Some(LoadedModules::Any(*any)),
-            RawValue::List(_) => Vec::decode(node, decoder).map(LoadedModules::Named),
-            _ => report_wrong_type(node, Self::EXPECTED, decoder),
-        }
-    }
-}
-
-impl DescribeSyntax for LoadedModules {
-    fn shape() -> Shape {
-        Shape::AnyOf(vec![bool::shape(), Vec::<Spanned<DeclaredModule>>::shape()])
-    }
-}

@@ -37,7 +37,7 @@ hosts = ["here"]
 port = PORT
 data-dir = "DATA/here"
 [redis.cache.users.default]
-passwords = [{ file = "CREDENTIALS/one" }, { env = "TWO" }]
+password = [{ file = "CREDENTIALS/one" }, { env = "TWO" }]
 rules = "~* +@all"
 "#;
 

@@ -26,7 +26,7 @@ TLS
 [redis.cache.config]
 timeout = 1
 [redis.cache.users.default]
-passwords = [{ env = "PASSWORD" }]
+password = [{ env = "PASSWORD" }]
 rules = "~* +@all"
 "#;
 

@@ -20,7 +20,7 @@ replicas = ["b"]
 survives = "nothing"
 data-dir = "DATA"
 [redis.cache.users.app]
-passwords = [{ env = "PASSWORD" }]
+password = [{ env = "PASSWORD" }]
 rules = "~* +@read"
 "#;
 

@@ -28,7 +28,7 @@ data-dir = "DATA/here"
 requirepass = { env = "PASSWORD" }
 masterauth = { file = "DATA/masterauth" }
 [redis.cache.users.default]
-passwords = [{ env = "PASSWORD" }, { env = "NEXT_PASSWORD" }]
+password = [{ env = "PASSWORD" }, { env = "NEXT_PASSWORD" }]
 rules = "~* +@all"
 "#;
 

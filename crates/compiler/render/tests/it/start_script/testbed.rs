@@ -108,8 +108,8 @@ impl Testbed {
         };
         let users = match self.auth {
             AuthMode::Users => format!(
-                "[{engine}.fleet.users.admin]\npasswords = [{{ env = \"ADMIN_PASSWORD\" }}]\nrules = \"~* +@all\"\n\
-                 [{engine}.fleet.users.app]\npasswords = [{{ env = \"APP_PASSWORD\" }}]\nrules = \"~app:* +@read\"\n"
+                "[{engine}.fleet.users.admin]\npassword = [{{ env = \"ADMIN_PASSWORD\" }}]\nrules = \"~* +@all\"\n\
+                 [{engine}.fleet.users.app]\npassword = [{{ env = \"APP_PASSWORD\" }}]\nrules = \"~app:* +@read\"\n"
             ),
             AuthMode::Password => String::new(),
         };

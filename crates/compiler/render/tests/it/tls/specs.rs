@@ -64,7 +64,7 @@ impl<'s> TlsSpec<'s> {
         writeln!(
             self.text,
             "[{engine}.{name}.replication]\nuser = \"replica\"\npassword = {{ env = \"REPLICA\" }}\n\
-             [{engine}.{name}.users.{ADMIN}]\npasswords = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\""
+             [{engine}.{name}.users.{ADMIN}]\npassword = [{{ env = \"ADMIN\" }}]\nrules = \"~* +@all\""
         )
         .unwrap();
     }
