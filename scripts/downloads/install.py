@@ -5,7 +5,7 @@ import re
 import shutil
 from pathlib import Path
 
-from . import conda, debian, wheels
+from . import conda, debian, released, wheels
 from .common import CLONE, SERVERS, TEMP, FetchError, retry, run, sha256
 
 
@@ -15,7 +15,7 @@ class Item:
         self.dir = parent / name
         self.keys = keys
         self.is_server = parent == SERVERS
-        self.is_required = "conda" in keys or "crate" in keys
+        self.is_required = "conda" in keys or "crate" in keys or "commit" in keys
         self.used_by = set(keys.get("used-by", ["default", "faults"]))
         self.binaries = keys.get("binaries", [])
         self.packages = keys.get("packages", [])
@@ -79,6 +79,8 @@ def download(item):
             wheels.install_locked(dir, keys["requirements"])
     elif "crate" in keys:
         unpack_crate(dir, keys["crate"], keys["sha256"])
+    elif "commit" in keys:
+        released.build(dir, keys["commit"])
     elif "system" in keys:
         debian.build_system(dir, keys["debian"], keys["system"])
     elif "debian" in keys:

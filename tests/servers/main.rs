@@ -28,3 +28,4 @@ mod runbook;
 mod secret_leaks;
 mod team;
 mod tour;
+mod upgrades;

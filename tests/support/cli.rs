@@ -45,7 +45,7 @@ pub(crate) fn cachewright() -> Command {
 
 /// A program with the strict umask of a hardened machine, and with a locale that is not installed, as after ssh.
 /// `PRELOAD` is an `LD_PRELOAD` that does not apply to the shell.
-fn in_ordinary_shell(program: &Path) -> Command {
+pub(crate) fn in_ordinary_shell(program: &Path) -> Command {
     let script = r#"umask 027 && { [ -z "$PRELOAD" ] || export LD_PRELOAD="$PRELOAD"; } && exec "$0" "$@""#;
     let mut command = Command::new("/bin/sh");
     command.args(["-c", script]).arg(program);

@@ -7,7 +7,7 @@ use cachewright_test_servers::logs;
 use cachewright_test_servers::servers::Server;
 use tempfile::TempDir;
 
-use super::cli::{BINARY, cachewright};
+use super::cli::{BINARY, in_ordinary_shell};
 
 /// Stops the servers and deletes their files when it is dropped.
 pub(crate) struct LocalDir {
@@ -54,7 +54,12 @@ impl LocalDir {
 
     /// The binary under test in this directory. `up` finds only this server.
     pub(crate) fn cachewright(&self, server: &Server) -> Command {
-        let mut command = cachewright();
+        self.command(Path::new(BINARY), server)
+    }
+
+    /// Like [`Self::cachewright`], for any binary of cachewright.
+    pub(crate) fn command(&self, program: &Path, server: &Server) -> Command {
+        let mut command = in_ordinary_shell(program);
         command
             .current_dir(self.path())
             .env("CACHEWRIGHT_LOCAL_DIR", self.path())

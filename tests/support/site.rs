@@ -182,8 +182,8 @@ impl Spec {
         format!(
             "format = 1\nname = \"site\"\n[hosts]\n{hosts}{sentinels}\n[{engine}.cache]\n{topology}\n{service}\n{tls}\n\
              {paths}survives = \"nothing\"\n\
-             users.admin = {{ passwords = [{admin_password}], rules = \"~* +@all\" }}\n\
-             users.app = {{ passwords = [{{ env = \"APP\" }}], rules = \"~* +@all -@admin\" }}\n{extra}\n\
+             users.admin = {{ password = [{admin_password}], rules = \"~* +@all\" }}\n\
+             users.app = {{ password = [{{ env = \"APP\" }}], rules = \"~* +@all -@admin\" }}\n{extra}\n\
              [{engine}.cache.config]\n{persistence}\n{config}"
         )
     }
@@ -295,6 +295,8 @@ pub(crate) struct Site {
     pub(crate) spec: Spec,
     /// `None` for a site on this machine.
     pub(crate) hosts: Option<TestHosts>,
+    /// The binary that runs the commands.
+    pub(crate) program: PathBuf,
     /// Whether this machine cannot resolve the names of the hosts.
     is_behind_ssh: bool,
     dir: LocalDir,
@@ -335,7 +337,15 @@ impl Site {
     pub(crate) fn new(mut spec: Spec, hosts: Option<TestHosts>) -> Self {
         let dir = LocalDir::new("site");
         spec.uses_host_names &= hosts.is_some();
-        Site { spec, hosts, is_behind_ssh: false, reports: RefCell::default(), dir, certificates: None }
+        Site {
+            spec,
+            hosts,
+            program: BINARY.into(),
+            is_behind_ssh: false,
+            reports: RefCell::default(),
+            dir,
+            certificates: None,
+        }
     }
 
     /// Gives the hosts a new certificate from the same authority.
@@ -372,7 +382,7 @@ impl Site {
 
     /// The `cachewright` command without arguments, in the directory of the spec and with its secrets.
     fn binary(&self) -> Command {
-        let mut command = self.dir.cachewright(self.spec.server);
+        let mut command = self.dir.command(&self.program, self.spec.server);
         command.env("CACHEWRIGHT_MODULES", std::env::join_paths(&self.spec.modules).unwrap());
         let rotated = ["ADMIN", "REPLICA", "SENTINEL"].map(|name| format!("{name}_{}", self.spec.secrets));
         for name in
@@ -394,7 +404,9 @@ impl Site {
         );
         let binary = self.binary();
         let mut shell = Command::new("sh");
-        shell.args(["-c", &format!("umask 027; cachewright() {{ \"$0\" \"$@\"; }}; {line}")]).arg(BINARY);
+        shell
+            .args(["-c", &format!("umask 027; cachewright() {{ \"$0\" \"$@\"; }}; {line}")])
+            .arg(&self.program);
         for (name, value) in binary.get_envs() {
             match value {
                 Some(value) => shell.env(name, value),

@@ -3,6 +3,7 @@
 //! A `Site` is a spec with one deployment, `cache`, together with its running servers. A [`Job`] is its backup
 //! script.
 
+mod released;
 mod restore;
 mod timer;
 mod traps;

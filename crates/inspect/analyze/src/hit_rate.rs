@@ -80,7 +80,7 @@ pub struct Prediction {
     pub observed_long_enough: bool,
     pub estimates: Vec<HitRateEstimate>,
     /// The weight of this prediction when those of several primaries are merged.
-    reads_per_second: f64,
+    pub(crate) reads_per_second: f64,
 }
 
 impl Prediction {

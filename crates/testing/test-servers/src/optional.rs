@@ -23,10 +23,10 @@ struct Items {
     skips: BTreeMap<String, Vec<String>>,
 }
 
-/// Whether the item can be installed on every machine, because it comes from conda-forge or crates.io.
+/// Whether the item can be installed on every machine, because it comes from conda-forge, crates.io or this repository.
 pub(crate) fn is_guaranteed(item: &str) -> bool {
     let keys = ITEMS.servers.get(item).or_else(|| ITEMS.tools.get(item));
-    keys.is_some_and(|keys| keys.contains_key("conda") || keys.contains_key("crate"))
+    keys.is_some_and(|keys| ["conda", "crate", "commit"].iter().any(|key| keys.contains_key(*key)))
 }
 
 /// Declares that the current test cannot run without an item. Panics if the item is optional and `scripts/test` would not

@@ -204,3 +204,27 @@ fn number(number: impl Into<Option<f64>>) -> Value {
     let text = number.into().map(|number| ((number * 100.0).round() / 100.0 + 0.0).to_string());
     text.and_then(|text| text.parse().ok()).unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Removing a field needs a step in CHANGELOG.md. The test of names cannot see these, because a prediction takes minutes.
+    #[test]
+    fn a_prediction_keeps_its_fields() {
+        let estimate = HitRateEstimate { memory_factor: 2.0, lfu: true, hit_rate: 90.0, uncertainty: 1.5 };
+        let known = Prediction {
+            hit_rate: 80.0,
+            total_maxmemory: 100.0,
+            eviction_age_seconds: 30.0,
+            observed_long_enough: true,
+            estimates: vec![estimate],
+            reads_per_second: 1.0,
+        };
+        let estimates =
+            json!([{ "policy": "lfu", "maxmemoryBytes": 200, "hitRate": 90, "uncertainty": 1.5 }]);
+        let expected =
+            json!({ "hitRate": 80, "survivalSeconds": 30, "watched": true, "estimates": estimates });
+        assert_eq!(prediction(&known), expected);
+    }
+}
