@@ -26,6 +26,8 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # The tests of upgrades build an earlier commit.
+          fetch-depth: 0
       - uses: ./.github/actions/debian
         with:
           name: ${{ matrix.group }}
@@ -39,5 +41,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - run: rustup default 1.100
       - run: cargo test --locked --lib --no-run
       - run: cargo run --locked -- check examples/shop/production.toml

@@ -40,6 +40,7 @@ jobs:
       - name: Compare the tag with Cargo.toml
         if: github.ref_type == 'tag'
         run: grep -xF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - run: rustup default 1.100
       - name: Install musl
         if: runner.os == 'Linux'
         run: |
@@ -59,7 +60,7 @@ jobs:
             options+=(--compatibility manylinux_2_17 musllinux_1_1)
           fi
           rustup target add "$TARGET"
-          pipx run maturin==1.17.0 build "${options[@]}"
+          pipx run maturin==1.17.3 build "${options[@]}"
       - name: Test the wheel, and archive its binary
         run: |
           python3 -m venv venv
@@ -67,6 +68,14 @@ jobs:
           venv/bin/cachewright render examples/shop/production.toml -o "$RUNNER_TEMP/out"
           diff -r packaging/third-party venv/lib/python*/site-packages/cachewright-*.dist-info/licenses/third-party
           packaging/archive venv/bin/cachewright "$TARGET" dist
+      - name: Build and test the Debian package
+        if: runner.os == 'Linux'
+        run: |
+          cargo install --locked cargo-deb@3.8.0
+          packaging/deb "dist/cachewright-$TARGET.tar.gz" dist
+          sudo apt-get install --yes ./dist/*.deb
+          /usr/bin/cachewright check examples/shop/production.toml
+          test -f /usr/share/bash-completion/completions/cachewright
       - name: Build and test the image
         if: runner.os == 'Linux'
         run: |
@@ -84,7 +93,7 @@ jobs:
           path: dist
 
   github:
-    name: Publish the archives and the image
+    name: Publish the archives, the packages and the image
     if: github.event_name == 'push'
     needs: build
     runs-on: ubuntu-24.04
@@ -113,10 +122,10 @@ jobs:
           docker buildx imagetools create "${tags[@]}" "$image:$version"-{amd64,arm64}
       - name: Create the release
         run: |
-          sha256sum -- *.tar.gz *.whl >SHA256SUMS
+          sha256sum -- *.tar.gz *.whl *.deb >SHA256SUMS
           options=(--repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes)
           [[ $GITHUB_REF_NAME != *-* ]] || options+=(--prerelease)
-          gh release create "$GITHUB_REF_NAME" "${options[@]}" ./*.tar.gz ./*.whl SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" "${options[@]}" ./*.tar.gz ./*.whl ./*.deb SHA256SUMS
 
   # This is last, because PyPI never accepts a file name twice.
   pypi:
@@ -131,4 +140,4 @@ jobs:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           merge-multiple: true
-      - run: pipx run uv==0.13.15 publish --trusted-publishing always ./*.whl
+      - run: pipx run uv==0.14.1 publish --trusted-publishing always ./*.whl

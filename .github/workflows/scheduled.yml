@@ -37,6 +37,8 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          # The tests of upgrades build an earlier commit.
+          fetch-depth: 0
       - uses: ./.github/actions/debian
         with:
           name: ${{ matrix.name }}
@@ -50,6 +52,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      - run: rustup default 1.100
       - run: cargo install --locked cargo-fuzz@0.13.2
       - run: fuzz/run 1800
       - if: failure()
