@@ -262,7 +262,7 @@ impl AllowArgs {
             warnings.push(unknown.diagnostic(Location::Named("--allow".to_owned())));
         }
         warnings.retain_mut(|warning| !rules.contains(&warning.rule));
-        output.eprint(human::render(&warnings, &Sources::default(), &output.stderr_human_options()));
+        output.eprint(human::messages(&warnings, &Sources::default(), &output.stderr_human_options()));
         rules
     }
 }

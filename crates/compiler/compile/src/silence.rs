@@ -55,24 +55,22 @@ fn is_ignored_at(rule: &Rule, span: Span, sources: &Sources) -> bool {
 
 /// The warnings for names in ignore comments that are not rules.
 pub fn unknown_rules(sources: &mut Sources) -> Diagnostics {
-    let mut unknown = Vec::new();
+    let mut unknown_names = Vec::new();
     for (id, source) in sources.with_ids().filter(|(_, source)| !source.is_mapped()) {
         if source.text.contains("cachewright:") {
             let text = sources.mapped(Sources::span(id, 0..source.text.len()));
             let names = text.lines().filter_map(ignored_rules).flatten();
             let names = names.filter(|name| Rule::from_name(name).is_none());
-            unknown.extend(names.take(MAX_UNKNOWN_RULES).map(|name| text.slice_ref(name)));
+            unknown_names.extend(names.take(MAX_UNKNOWN_RULES).map(|name| text.slice_ref(name)));
         }
     }
     let mut diagnostics = Diagnostics::default();
-    for name in unknown {
+    for name in unknown_names {
         if has_ignore_comment(builtin::UNKNOWN_LINT, [name.span()], sources) {
             continue;
         }
-        diagnostics.push(
-            UnknownRule::new(&name, Rule::offline().map(|rule| rule.name))
-                .diagnostic(Location::Span(name.span())),
-        );
+        let unknown = UnknownRule::new(&name, Rule::offline().map(|rule| rule.name));
+        diagnostics.push(unknown.diagnostic(Location::Span(name.span())));
         // The code before the comment may have another program's password.
         if !sources.line(name.span()).trim_start().starts_with('#') {
             sources.mark_secrets([sources.line_span(name.span())]);

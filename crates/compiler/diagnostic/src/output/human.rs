@@ -27,18 +27,23 @@ const MIN_TEXT_WIDTH: usize = 30;
 /// The longest text, in characters, that the description of a fix quotes.
 const MAX_QUOTED_CHARS: usize = 60;
 
-/// Writes each diagnostic as a message, with an empty line after it, and then [`summary`]. Empty without diagnostics.
+/// The [`messages`], and then the [`summary`]. Empty without diagnostics.
 pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &HumanOptions) -> String {
     if diagnostics.is_empty() {
         return String::new();
     }
+    messages(diagnostics, sources, options) + &summary(diagnostics, sources)
+}
+
+/// Each diagnostic as a message, with an empty line after it.
+pub fn messages(diagnostics: &Diagnostics, sources: &Sources, options: &HumanOptions) -> String {
     let printer = DiagnosticPrinter::new(sources, options);
     let mut out = String::new();
     for diagnostic in diagnostics.iter() {
         out.push_str(&printer.message(diagnostic));
         out.push_str("\n\n");
     }
-    out + &summary(diagnostics, sources)
+    out
 }
 
 /// The text of each diagnostic without the source: the title, then a line for each help and each note.
