@@ -27,7 +27,7 @@ const MIN_TEXT_WIDTH: usize = 30;
 /// The longest text, in characters, that the description of a fix quotes.
 const MAX_QUOTED_CHARS: usize = 60;
 
-/// The [`messages`], and then the [`summary`]. Empty without diagnostics.
+/// The [`messages()`], and then the [`summary`]. Empty without diagnostics.
 pub fn render(diagnostics: &Diagnostics, sources: &Sources, options: &HumanOptions) -> String {
     if diagnostics.is_empty() {
         return String::new();
