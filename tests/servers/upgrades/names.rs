@@ -24,10 +24,12 @@ fn gone_without_a_step<'a>(old: &'a str, new: &str, changelog: &str) -> Vec<&'a 
     let announced = names_with_a_step(changelog);
     let has_step = |line: &str| {
         let parts: Vec<&str> = line.split(' ').collect();
-        // The last part that is left counts too, because a key may have lost only one of its forms.
-        let left =
-            (0..parts.len()).rfind(|length| new.contains(parts[..*length].join(" ").as_str())).unwrap_or(1);
-        (left..=parts.len()).any(|length| announced.iter().any(|name| parts[1..length].ends_with(name)))
+        (2..=parts.len()).any(|length| {
+            let is_gone = !new.contains(parts[..length].join(" ").as_str());
+            // A key that is left may have lost one of its forms. A single word that is left, such as `drift`, is in many
+            // headings, and must not excuse all that is below it.
+            announced.iter().any(|name| parts[1..length].ends_with(name) && (is_gone || name.len() > 1))
+        })
     };
     old.lines().filter(|line| !new.contains(line) && !has_step(line)).collect()
 }
@@ -60,6 +62,7 @@ fn only_a_later_entry_with_a_step_counts() {
     let complete = "\n### `user.password`, `high-hz` and `drift --all` are gone\n**Step:** delete them.";
     assert_eq!(gone(complete, ""), [""; 0]);
     assert_eq!(gone(&complete.replace("drift --all", "check --all"), ""), ["flag drift --all"]);
+    assert_eq!(gone(&complete.replace("drift --all", "drift"), ""), ["flag drift --all"]);
     assert_eq!(gone(&complete.replace("**Step:**", ""), "").len(), 4);
     assert_eq!(gone("", complete).len(), 4);
 }
