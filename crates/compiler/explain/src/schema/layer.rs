@@ -210,7 +210,14 @@ impl SchemaBuilder<'_> {
                 properties.insert(rule.name.to_owned(), lint);
             }
             properties.insert(UNSET.key.to_owned(), self.unset());
-            let table = json!({ "type": "object", "properties": properties, "additionalProperties": false });
+            // As in `check`, a name that is no rule is accepted, because a release may have removed that rule.
+            let fixed: Vec<&str> = Rule::all().filter(|rule| !rule.is_lint()).map(|rule| rule.name).collect();
+            let table = json!({
+                "type": "object",
+                "properties": properties,
+                "propertyNames": { "not": { "enum": fixed } },
+                "additionalProperties": with_description("No rule has this name, so it has no effect.", level),
+            });
             self.definitions.insert(LINTS.to_owned(), table);
         }
         definition_ref(LINTS)

@@ -36,6 +36,11 @@ fn heavy_one_wrong_token_is_rejected_only_where_check_refuses_it() {
                 let stats = kinds.entry(kind).or_default();
                 stats.tried += 1;
                 if schema.accepts(&layer) {
+                    // A misspelled name of a rule is only a warning, so it does not count as a key.
+                    let spec = spec.with_file(path, mutation.text);
+                    if kind == "misspelt key" && check_accepts(&spec.compile()) {
+                        stats.tried -= 1;
+                    }
                     continue;
                 }
                 stats.rejected += 1;
@@ -166,6 +171,7 @@ const VALID: &[(&str, &str)] = &[
     ("", "redis.s.install-dir = \"/opt/cache/\"\nmemcached.m.service.user = \"www-data\""),
     ("", "lints.unused-host = { level = \"allow\", reason = \"soon\", until = 2027-03-01 }"),
     ("", "lints.unused-host = \"error\""),
+    ("", "lints.removed-rule = \"allow\""),
 ];
 
 #[test]
