@@ -1,6 +1,7 @@
 //! `cachewright render`: prints one file of a spec, writes all files to a directory, or updates or checks the output
 //! directories that a repository already has.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use cachewright_compile::silence::allow_lints;
@@ -213,6 +214,12 @@ fn print_one_file(
 
 fn write(rendered: &RenderedDir<'_>, args: &RenderArgs, output: &mut Output) -> Exit {
     let RenderedDir { model, dir, files, .. } = *rendered;
+    if let Some(path) = tracked_secret_file(dir, files) {
+        return output.usage_error(format!(
+            "git tracks {}, so the next commit would have its secrets: render `--with-secrets` into another directory",
+            path.display()
+        ));
+    }
     match output_dir::write(dir, model, files) {
         Ok(comparison) => {
             output.eprint(report::summary(dir, &comparison));
@@ -224,6 +231,15 @@ fn write(rendered: &RenderedDir<'_>, args: &RenderArgs, output: &mut Output) -> 
         }
         Err(error) => output.usage_error(error),
     }
+}
+
+/// The output's .gitignore does not protect a file that is in git already, as after a run without secrets.
+fn tracked_secret_file(dir: &Path, files: &[Artifact]) -> Option<PathBuf> {
+    let mut with_secrets = files.iter().filter(|file| file.has_secrets()).peekable();
+    with_secrets.peek()?;
+    let real_dir = dir.canonicalize().ok()?;
+    let tracked: BTreeSet<PathBuf> = cachewright_files::tracked_files(&real_dir).into_iter().collect();
+    with_secrets.find(|file| tracked.contains(&real_dir.join(&file.path))).map(|file| dir.join(&file.path))
 }
 
 /// Prints how the directory differs from `files`, and writes nothing.

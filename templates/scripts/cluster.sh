@@ -82,3 +82,11 @@ has_stale_epoch() {
         END { if (!is_stale) exit 3 }
     ' "$cluster_file" -
 }
+
+# The unit ends this process with the server.
+take_back_in_background() (
+    # shellcheck disable=SC2086 # a list of names
+    load ${client_parts?}
+    connect
+    take_role_back &
+)

@@ -4,6 +4,8 @@
 : "${slots=}"           # FIRST LAST, for the initial primary of a shard
 : "${cluster_file:?}"   # where the node saves its view
 address=$(address_of "$(uname -n)")
+has_run=''
+[ ! -f "$cluster_file" ] || has_run=yes
 
 will_be_primary() {
     [ -f "$cluster_file" ] && awk '$3 ~ /myself/ && NF > 8 { has_slots = 1 } END { if (!has_slots) exit 3 }' "$cluster_file"
@@ -140,6 +142,10 @@ maintain() {
         follow_moved_primary
         if has "$view" myself && { [ ! -e "$here/joined" ] || has "$view" 'fail\|noaddr\|disconnected'; }; then
             join_cluster
+        fi
+        if [ -e "$here/joined" ] && [ -n "$has_run" ] && [ -n "$slots" ] && [ -n "$peers" ]; then
+            has_run=''
+            take_role_back &
         fi
         if [ -e "$here/joined" ]; then sleep 5; else sleep 1; fi
     done

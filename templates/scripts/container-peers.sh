@@ -4,7 +4,7 @@
 # How long a replica waits for its primary to accept its password. A container only gets new secrets when it restarts.
 login_seconds=30
 
-# The parts for Sentinel and clusters replace these steps.
+# The part for the topology replaces these steps.
 will_be_primary() { ! grep -q '^replicaof ' "$working"; }
 find_obstacle() { :; }
 maintain() { :; }
@@ -24,7 +24,8 @@ refusing_peers() {
 check_login() {
     refusing=$(fail_closed awk grep sed tr && { will_be_primary || refusing_peers; }) || exit
     [ -n "$refusing" ] || return 0
-    problem="the password of the user ${login:-default} does not work on $refusing, so this replica could not sync. If you have changed $login_secret, put the old value back, and rotate it in steps: see \`cachewright explain secrets#replication-and-sentinel-passwords\`"
+    account=${replica_login:-${login:-default} $login_secret}
+    problem="the password of the user ${account%% *} does not work on $refusing, so this replica could not sync. If you have changed ${account#* }, put the old value back, and rotate it in steps: see \`cachewright explain secrets#replication-and-sentinel-passwords\`"
     [ "$(date +%s)" -lt "$deadline" ] || give_up "$problem"
 }
 

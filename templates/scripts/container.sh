@@ -22,16 +22,24 @@ esac
 . "$here/container.vars"
 : "${program:?}" "${client:?}" "${port:?}" "${tls_options=}" "${container_parts:?}" # the options are a list, for the client
 : "${login=}" "${login_secret=}" # the user, if it is not the default one, and where its password is
-
-uses_copies=yes # see copy_client_files
+: "${replica_login=}" "${sentinel_login=}" # USER SOURCE, if the deployment has such a user
 
 # ask HOST PORT COMMAND...: prints the response of a node of this deployment.
 ask() (
-    host=$1 to_port=$2 IFS=$newline
+    host=$1 to_port=$2 IFS=$newline account=''
     shift 2
+    case $host:$1:${2-} in
+        # An admin may lack the channel of the sentinels.
+        *:PUBLISH:* | *:SUBSCRIBE:*) account=$sentinel_login ;;
+        "$own_host":*) ;;
+        # During a rollout, a peer may have another password for its admin. That of the replicas must work anyway.
+        *:INFO:* | *:CLUSTER:*) account=$replica_login ;;
+    esac
+    case $account in *' '*) login=${account%% *} login_secret=${account#* } ;; esac
     unset -v REDISCLI_AUTH
     [ -z "$login_secret" ] || { secret "$login_secret" && export REDISCLI_AUTH="${value?}"; }
-    [ -z "$uses_copies" ] || [ ! -d "$here/tls" ] || tls_options=$(printf '%s\n' "$tls_options" | sed "s|^/|$here/tls/|")
+    # With the copies that certificates.sh has accepted, broken new files fail no probe and no switchover.
+    [ ! -d "$work/.accepted" ] || tls_options=$(printf '%s\n' "$tls_options" | sed "s|^/|$work/.accepted/|")
     set -f
     # shellcheck disable=SC2086 # one option per line
     timeout "${reply_seconds:-5}" "$client" -h "$host" -p "$to_port" ${login:+--user} $login $tls_options "$@" </dev/null 2>&1 | tr -d '\r'

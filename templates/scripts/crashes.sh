@@ -21,6 +21,7 @@ is_newer_than() {
 }
 
 note_start() {
+    rm -f "$work/.set-aside"
     can_fall_behind || { rm -f "$unsaved" && return; }
     # A full disk must not prevent the start. An empty file needs no space.
     true >"$unsaved" && { sync "$unsaved" "$work" 2>/dev/null || sync; }
@@ -68,6 +69,7 @@ refuse_loss() {
 
 # has_last_write OPTION...: whether the server at `host` and `port` had all writes of this one when it was promoted.
 has_last_write() {
+    [ -e "$work/.last-write" ] || return
     read -r id offset <"$work/.last-write"
     call "$@" INFO replication </dev/null 2>&1 | tr -d '\r' | awk -F : -v id="$id" -v offset="$offset" '
         !($1 in info) { info[$1] = $2 }
@@ -75,10 +77,16 @@ has_last_write() {
     '
 }
 
-# This server has stopped as the primary, and another one has replaced it. The next sync overwrites its files, which may
-# have the only copy of its last writes. Hard links keep them, and need no space yet.
+has_crashed_as_primary() {
+    [ -e "$unsaved" ] && [ ! -e "$work/.set-aside" ] && has_content "$old" || return
+    if [ "$kind" = cluster ]; then is_shard_primary; else (role_in "$old" && [ -z "$role" ]); fi
+}
+
+# This server has stopped or crashed as the primary, and another one has replaced it. The next sync overwrites its files,
+# which may have the only copy of its last writes. Hard links keep them, and need no space yet.
 keep_unreplicated_data() {
-    [ -e "$work/.last-write" ] && [ -z "$only_check" ] && has_saved_data || return 0
+    [ -z "$only_check" ] && has_saved_data || return 0
+    [ -e "$work/.last-write" ] || has_crashed_as_primary || return 0
     query_peers "$peers"
     has_peers leading || has_peers idle || return 0
     successor=${matching%%,*}
@@ -88,6 +96,8 @@ keep_unreplicated_data() {
     for path in "$rdb" "$aof"; do
         [ ! -e "$path" ] || cp -Rl "$path" "$kept/" 2>/dev/null || cp -R "$path" "$kept/" || { rm -rf "$kept" && cannot_write; }
     done
+    # A container may prepare its start several times.
+    true >"$work/.set-aside"
     say "$successor has replaced this primary, and may lack its last writes: the data of this server is set aside in $kept"
     # `cachewright drift` only sees what the server reports. Redis 6.0 lacks this setting.
     case ${version?} in 6.0*) return 0 ;; esac

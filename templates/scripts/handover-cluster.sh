@@ -28,3 +28,24 @@ hand_over() {
     own CLIENT UNPAUSE >/dev/null
     sleep "$redirect_seconds"
 }
+
+# Makes the initial primary of a shard its primary again, after a restart. Otherwise a reboot leaves two primaries on one
+# host, and the cluster cannot elect their successors when that host fails.
+take_role_back() {
+    attempts=0
+    while [ "$attempts" -lt 10 ] && sleep 1; do
+        state=$(own INFO replication)
+        # A server that is about to stop has the priority 0.
+        ! has "$state" 'NOPERM\|NOAUTH\|^slave_priority:0$' || return 0
+        # A primary without replicas may not have heard of its successor yet.
+        ! { has "$state" '^role:master' && has "$state" 'state=online'; } || return 0
+        has "$state" '^master_link_status:up' || continue
+        say "taking the role of the primary back: $(own CLUSTER FAILOVER)"
+        attempts=$((attempts + 1))
+        # A replica gives up after five seconds, and the other primaries do not vote again at once.
+        for _ in $(seq 150); do
+            ! is_primary || return 0
+            sleep 0.1
+        done
+    done
+}

@@ -19,29 +19,6 @@ names() {
     [ -n "$named" ] && { [ "$named" = "$2" ] || [ "$named" = "$(address_of "$2")" ]; }
 }
 
-# switch_roles HOST PORT NEW_HOST NEW_PORT: the primary pauses writes, waits for the replica, and then either follows it or
-# goes on as before.
-switch_roles() {
-    # FAILOVER drops the link to the replica, which then refuses to take over if it may not serve stale data.
-    serves_stale=$(ask "$3" "$4" CONFIG GET replica-serve-stale-data | tail -n 1)
-    [ "$serves_stale" != no ] || ask "$3" "$4" CONFIG SET replica-serve-stale-data yes >/dev/null
-    say "handing over to $3: $(ask "$1" "$2" FAILOVER TO "$3" "$4" TIMEOUT 2000)"
-    for _ in $(seq 50); do
-        ! has "$(ask "$1" "$2" INFO replication)" '^master_failover_state:no-failover' || break
-        sleep 0.1
-    done
-    # Its timeout does not cover a replica that stops answering after it has caught up. ABORT is harmless afterwards.
-    ask "$1" "$2" FAILOVER ABORT >/dev/null
-    [ "$serves_stale" != no ] || ask "$3" "$4" CONFIG SET replica-serve-stale-data no >/dev/null
-    has "$(ask "$1" "$2" INFO replication)" '^role:slave'
-}
-
-# disconnect_clients HOST PORT: clients only ask the sentinels again when they reconnect, and subscribers get no error.
-disconnect_clients() {
-    wait_for_replies "$1" "$2"
-    for type in normal pubsub; do ask "$1" "$2" CLIENT KILL TYPE "$type"; done >/dev/null
-}
-
 # announce HOST PORT: tells the sentinels and the replicas about the new primary. `SENTINEL FAILOVER` would choose one
 # itself, and lose the writes that arrive until clients notice. This message is ignored if a failover has come first.
 announce() {
@@ -53,16 +30,7 @@ announce() {
         ask "$1" "$2" PUBLISH "$channel" "$message"
     done >/dev/null
     say "saving the new roles: $(ask "$1" "$2" CONFIG REWRITE) $(own CONFIG REWRITE)"
-    printf '%s\n' "$peers" | while read -r host peer_port; do
-        case $host in '' | "$1") continue ;; esac
-        followed=$(field "$(ask "$host" "$peer_port" INFO replication)" master_host)
-        [ -n "$followed" ] || continue
-        # If the new primary has died since, the sentinels choose the next one.
-        has "$(ask "$1" "$2" INFO replication)" '^role:master' || followed=$1
-        # Skip a peer that already replicates from the new primary: it may be taking the primary role back right now.
-        [ "$followed" = "$1" ] || say "pointing $host to the new primary: $(ask "$host" "$peer_port" REPLICAOF "$1" "$2")"
-        say "saving the role of $host: $(ask "$host" "$peer_port" CONFIG REWRITE)"
-    done
+    point_peers_to "$1" "$2"
 }
 
 # is_ignored HOST PORT: whether the sentinels still name this server, on the successor that it has announced. Valkey has

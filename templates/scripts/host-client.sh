@@ -44,5 +44,6 @@ connect() {
     esac
     inspect_host
     find_client
+    with_part certificates avoid_refused_files
     with_login remember_options
 }

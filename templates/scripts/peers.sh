@@ -97,7 +97,10 @@ with_tls() {
     for pair in cacert:tls-ca-cert-file cacertdir:tls-ca-cert-dir cert:tls-cert-file key:tls-key-file; do
         # As a client, the server prefers tls-client-cert-file and tls-client-key-file.
         path=$(setting "tls-client-${pair#*:tls-}" "$(setting "${pair#*:}" '' "$next")" "$next")
-        [ -z "$path" ] || set -- "--${pair%:*}" "$path" "$@"
+        [ -n "$path" ] || continue
+        # certificates.sh sets this to choose between the files on disk and its copies.
+        [ -z "${tls_root+set}" ] || path=$tls_root${path#"$work/.accepted"}
+        set -- "--${pair%:*}" "$path" "$@"
     done
     key_setting=tls-client-key-file
     [ -n "$(setting $key_setting '' "$next")" ] || key_setting=tls-key-file

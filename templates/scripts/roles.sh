@@ -115,14 +115,6 @@ remove_predecessor() {
     [ "$old" = "$working" ] || rm -f "$old"
 }
 
-# replace_setting NAME VALUE: changes a line of the next working file.
-replace_setting() {
-    make_staging_dir
-    { command grep -v "^$1 " "$next" && printf '%s %s\n' "$1" "$2"; } 2>/dev/null >"$staging/edited" || cannot_write
-    mv "$staging/edited" "$staging/$file" || cannot_write
-    next=$staging/$file
-}
-
 # follow ADDRESS: makes the server a replica.
 follow() {
     [ "$role" != "replicaof $1" ] || return 0
@@ -156,8 +148,10 @@ follow_successor() {
         *,*) give_up "$successor are all primaries: wait until Sentinel has chosen one, or make one a replica of the other" ;;
     esac
     if [ "$kind" = replicated ]; then
-        # Without Sentinel, nothing says that the other one is the right primary.
-        refuse_loss "would drop its data to follow the primary $successor" 'copy its data files if you need them'
+        # Without Sentinel, nothing says that the other one is the right primary. But the clients of containers wait for
+        # this server, so it follows if `keep_unreplicated_data` will keep its files.
+        { ! has_part host && { [ -e "$work/.last-write" ] || [ -e "$unsaved" ]; }; } ||
+            refuse_loss "would drop its data to follow the primary $successor" 'copy its data files if you need them'
     elif ! is_failover_over; then
         refuse_loss "$successor is a primary, but other replicas do not follow it yet" "wait until the failover is over, or run \`cachewright apply SPEC\`"
     fi

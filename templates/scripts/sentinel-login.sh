@@ -38,7 +38,6 @@ is_refused() {
 
 introduce_login() {
     [ -z "$only_check" ] && is_new "$file" || return 0
-    next=$staging/$file
     find_client
     [ -n "$no_client" ] || with_login add_user_to_peers
 }

@@ -9,6 +9,7 @@
 #   start.sh --starting | --stopped STATUS   notes that the server is about to run, or how it has ended
 #   start.sh --release [PID]                 once the server runs: lets Sentinel promote it as soon as it has synced.
 #                                            With PROGRAM or CACHEWRIGHT_HOLD=yes, a replica is held back until then
+#   start.sh --take-back                   once a node of a cluster runs: makes it the primary as soon as it has synced
 #   start.sh --reload                        makes the running server load its certificate files, if they work
 #   start.sh --accept-data-loss              lets a primary start once, even if it or its replicas then lose keys
 #
@@ -50,6 +51,14 @@ put() {
     why=$(mv -f "$staging/$1" "$2" 2>&1) || give_up "cannot write $2: ${why:-mv fails}"
 }
 
+# replace_setting NAME VALUE: changes a line of the next working file.
+replace_setting() {
+    make_staging_dir
+    { command grep -v "^$1 " "$next" && printf '%s %s\n' "$1" "$2"; } 2>/dev/null >"$staging/edited" || cannot_write
+    mv "$staging/edited" "$staging/$file" || cannot_write
+    next=$staging/$file
+}
+
 # The text of the working file, without the parts that are kept from the old one, and without the line that keeps a server
 # from running on the rendered file.
 assemble() {
@@ -84,7 +93,7 @@ install() {
     # Without the stamp, old users do not come back if the spec has users again.
     [ -n "$users" ] || rm -f "$work/users.acl.stamp"
     with_part roles remove_predecessor
-    [ -n "$(with_part certificates with_part data-dir running_server)" ] || with_part certificates record_certificates
+    [ -n "$(with_part certificates with_part data-dir running_server)" ] || with_part certificates record_start
     rm -f "$work/.next-start" "$work/.accept-data-loss" "$work/.needs-failover" "$work/.last-write"
 }
 
@@ -108,7 +117,10 @@ prepare() {
     marker="# Working file, made by start.sh of the SHA-256 $sum"
     [ -z "$users" ] || make_users_file
     if [ "$kind" = sentinel ]; then make_sentinel_file; else make_server_file; fi
+    next=$working
+    ! is_new "$file" || next=$staging/$file
     with_part data-files plan_data_files
+    with_part certificates choose_certificates
     with_part roles consider_peers
     with_part cluster consider_shard
     with_part crashes keep_unreplicated_data
@@ -123,6 +135,7 @@ case ${1-} in
     --starting) with_part crashes note_start; exit ;;
     --stopped) with_part crashes note_stop "${2-}"; exit ;;
     --release) with_part hold release_in_background "${2-}"; exit ;;
+    --take-back) with_part cluster take_back_in_background; exit ;;
     --reload) with_part certificates reload_on_host; exit ;;
     --accept-data-loss) with_part crashes note_accepted_loss; exit ;;
     --check | --renew) option=$1 && shift ;;

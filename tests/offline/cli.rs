@@ -240,13 +240,7 @@ fn starter_specs_pass() {
         assert_eq!(init.code, Some(0), "{}", init.err);
         let starter = std::fs::read_to_string(&path).unwrap();
         assert_eq!(run(&["init", topology, "-o", "-"]).out, starter);
-        let check = || capture(cachewright().args(["check", "--deny", "warnings"]).arg(&path));
-        // Only the user can confirm a firewall.
-        if topology == "cluster" {
-            assert!(check().out.contains("let only its nodes reach the ports 17000, 17001"));
-            std::fs::write(&path, starter.replace("# lints.", "lints.")).unwrap();
-        }
-        let checked = check();
+        let checked = capture(cachewright().args(["check", "--deny", "warnings"]).arg(&path));
         assert_eq!(checked.code, Some(0), "{topology}: {}", checked.out);
         assert_eq!(
             capture(cachewright().args(["init", topology, "-o"]).arg(&path)).code,
@@ -670,7 +664,7 @@ fn cluster_spec(hosts: &str, shards: usize) -> String {
         "format = 1\nname = \"t\"\nhosts.a.address = \"10.0.0.1\"\nhosts.b.address = \"10.0.0.2\"\n\
          hosts.c.address = \"10.0.0.3\"\nhosts.d.address = \"10.0.0.4\"\n[redis.u]\nversion = \"7.2\"\n\
          topology = \"cluster\"\nhosts = [{hosts}]\nshards = {shards}\nreplicas = 1\n\
-         replication = {{ password = {{ env = \"P\" }} }}\n"
+         replication = {{ password = {{ env = \"P\" }} }}\nconfig.maxmemory = 0\nlints.open-cluster-bus = \"allow\"\n"
     )
 }
 

@@ -14,7 +14,7 @@ const HEAD: &str = "format = 1\nname = 'x'\nhosts = { a.address = '10.0.0.1', b.
 fn messages_say_where_a_key_belongs() {
     let team = Team::new();
     let keys = "password.env = 'P'\nquorum = 2\nnamespace = 'x'\nzone = 'a'\nstorage = '1gb'\n\
-        [memcached.pages]\nversion = '1.6'\nhosts = ['a']\nconfig.max-connections = 100\n";
+        [memcached.pages]\nversion = '1.6'\nhosts = ['a']\nconfig.max-connections = 100\nconfig.auth-file = '/users'\n";
     team.write("new.toml", &format!("{HEAD}{keys}"));
     assert_snapshot!(team.run("cachewright check new.toml || cachewright status || cachewright validate", 2));
 }
@@ -45,15 +45,21 @@ fn one_round_adds_sentinels() {
 #[test]
 fn a_byte_order_mark_is_kept_and_only_matters_to_a_server() {
     let dir = temp_dir_with(&[
-        ("a.json", "\u{feff}{\"redis\": {\"s\": {\"version\": \"7.4\"}}}"),
-        ("a.toml", "\u{feff}redis.s.data_dir = '/srv/s'\nredis.s.version = '7.4'\n"),
+        ("a.json", "\u{feff}{\"redis\": {\"s\": {\"version\": \"7.4\", \"config\": {\"save\": []}}}}"),
+        (
+            "a.toml",
+            "\u{feff}redis.s.data_dir = '/srv/s'\nredis.s.version = '7.4'\nredis.s.config.save = []\n",
+        ),
         ("compose.yaml", "\u{feff}services:\n  s:\n    image: redis:7.4\n    command: redis-server --hz x\n"),
         ("redis.conf", "\u{feff}bind 127.0.0.1\n"),
     ]);
     assert_eq!(run_in(dir.path(), &["check", "a.json"]).code, Some(0));
     assert_eq!(run_in(dir.path(), &["check", "a.toml", "--fix"]).code, Some(0));
     let fixed = std::fs::read_to_string(dir.path().join("a.toml")).unwrap();
-    assert_eq!(fixed, "\u{feff}redis.s.data-dir = '/srv/s'\nredis.s.version = '7.4'\n");
+    assert_eq!(
+        fixed,
+        "\u{feff}redis.s.data-dir = '/srv/s'\nredis.s.version = '7.4'\nredis.s.config.save = []\n"
+    );
     let found = run_in(dir.path(), &["check", "."]).out;
     assert!(found.contains("[invalid-value]") && found.contains("[unknown-directive]"), "{found}");
 }
@@ -72,7 +78,9 @@ fn fix_moves_a_setting_into_any_form_of_config() {
     }
 }
 
-const SMALLEST: &str = "[redis.cache]\nversion = '7.4'\n";
+/// The profile says how the server saves, and leaves `config` to each test.
+const SMALLEST: &str =
+    "profiles.disk.config.appendonly = true\n[redis.cache]\nversion = '7.4'\nprofiles = ['disk']\n";
 
 fn project(spec: &str) -> Team {
     let team = Team::empty();
@@ -82,8 +90,10 @@ fn project(spec: &str) -> Team {
 
 #[test]
 fn the_smallest_specs_render_one_file_for_each_server() {
-    let team =
-        project(&format!("{SMALLEST}config.maxmemory = '256mb'\n[memcached.pages]\nversion = '1.6'\n"));
+    let team = project(
+        "[redis.cache]\nversion = '7.4'\nconfig = { maxmemory = '256mb', maxmemory-policy = 'allkeys-lru' }\n\
+        [memcached.pages]\nversion = '1.6'\n",
+    );
     assert_snapshot!(
         team.run("exec 2>&1; cachewright check; cachewright render -o out; tail -n +1 out/*/*/*", 0)
     );
@@ -101,7 +111,7 @@ fn a_default_hides_no_mistake() {
         "topology = 'cluster'\nshards = 3\nreplicas = 1\nhosts = ['localhost:7000', 'localhost:7001', 'localhost:7002']",
         "[memcached.pages]\nversion = '1.6'\nhosts = ['10.0.0.1']",
         "hosts = ['10.0.0.1']\n[hosts]\na = { address = '10.0.0.1', zone = 'a' }",
-        "[redis.queue]\nversion = '7.4'\nport = 6380",
+        "[redis.queue]\nversion = '7.4'\nport = 6380\nprofiles = ['disk']",
         "config.dbfilename = '{host}-{port}.rdb'",
         "backup = { to = '/srv/backups', password.env = 'P' }",
         "topology = 'cluster'\nshards = 3\nhosts = ['localhost']\nusers.app = { password.env = 'P', rules = '~* +@read' }",
@@ -162,8 +172,8 @@ fn fix_renders_a_derived_setting_as_the_user_wrote_it() {
         ("", "port 7000"),
         ("port = 6379", "port 7000; dir /srv/a"),
         ("data-dir = '/srv/b'", "dir /srv/a"),
-        ("", "bind 10.0.0.5 127.0.0.1; requirepass $PW"),
-        ("", "bind 0.0.0.0; requirepass $PW"),
+        ("", "bind 10.0.0.5 127.0.0.1; requirepass $PW; maxmemory 0"),
+        ("", "bind 0.0.0.0; requirepass $PW; maxmemory 0"),
         ("", &format!("port 0; tls-port 6380; tls-auth-clients no; {certificates}")),
         ("", &format!("port 0; tls-port 6379; tls-key-file-pass $PW; {certificates}")),
         (tls, "port 7000; tls-port 7001"),
@@ -267,7 +277,8 @@ fn first_mistakes_on_the_command_line_name_the_way_out() {
 
 #[test]
 fn a_warning_about_a_default_does_not_stop_render() {
-    let team = project(&format!("{SMALLEST}[redis.queue]\nversion = '7.4'\nport = 6380\n"));
+    let team =
+        project(&format!("{SMALLEST}[redis.queue]\nversion = '7.4'\nport = 6380\nprofiles = ['disk']\n"));
     assert!(team.run("cachewright render -o out 2>&1", 0).contains("warning[shared-data-dir]"));
 }
 

@@ -102,7 +102,7 @@ fn json_has_fixed_and_remaining_findings() {
 fn toml_layers_are_fixed_through_symlinks_and_json_layers_are_only_reported() {
     let spec = "extends = [\"../base/base.toml\", \"hosts.json\"]\n[redis.s]\nversion = \"7.2\"\ntopology = \"standalone\"\n\
                 hosts = [\"a\"]\n";
-    let base = "format = 1\nname = \"x\"\nredis.s.config = { slave-priority = 1 } # c\n";
+    let base = "format = 1\nname = \"x\"\nredis.s.config = { slave-priority = 1, maxmemory = 0 } # c\n";
     let hosts = "{\"hosts\": {\"a\": {\"address\": \"10.0.0.1\"}},\n \"redis\": {\"s\": {\"config\": {\"slave-read-only\": true}}}}";
     let dir = temp_dir_with(&[
         (".git", ""),

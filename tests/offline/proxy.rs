@@ -61,10 +61,10 @@ fn a_proxy_that_cannot_work_is_refused_with_the_reason() {
         .replace("replicas = 2", "initial-primary = '127.0.0.1'\nreplicas = ['127.0.0.2', '127.0.0.3']")
         .replace("auth =", "hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3']\nauth =");
     let specs = [
-        without_sentinels("'cluster'\nshards = 3"),
+        without_sentinels("'cluster'\nshards = 3\nlints.open-cluster-bus = 'allow'"),
         without_sentinels("'replicated'"),
         SPEC.replace("version", tls),
-        format!("{SPEC}[memcached.sessions-primary]\nversion = '1.6'\nconfig.memory-limit = 64"),
+        format!("{SPEC}[memcached.sessions-primary]\nversion = '1.6'\nconfig.auth-file = '/users'"),
         format!(
             "{SPEC}users.default = {{ password.env = 'PASSWORD', rules = '~* +@all' }}\nusers.proxy.rules = '+get'"
         ),

@@ -39,6 +39,7 @@ version = "8.0"
 topology = "standalone"
 hosts = ["cache-b"]
 port = 6400
+config.maxmemory = 0
 
 [memcached.fragments]
 version = "1.6.18"
@@ -48,6 +49,7 @@ config = { memory-limit = 1024, slab_chunk_max = 524288 }
 [lints]
 peers-locked-out = "allow"
 few-sentinels = "allow"
+open-memcached = "allow"
 clients-locked-out = "allow"
 vulnerable-version = { level = "allow", reason = "tests an option of an old memcached" }
 "#;
@@ -349,7 +351,7 @@ fn nodes_of_a_cluster_know_their_shard() {
     let spec = "format = 1\nname = \"shop\"\ntemplates = \"templates\"\n[hosts]\na = { address = \"10.0.0.1\" }\n\
                 b = { address = \"10.0.0.2\" }\nc = { address = \"10.0.0.3\" }\n\
                 [redis.catalog]\nversion = \"7.2\"\ntopology = \"cluster\"\nhosts = [\"a\", \"b\", \"c\"]\nshards = 3\n\
-                replicas = 1\nport = 7000\nconfig = { protected-mode = false }\n\
+                replicas = 1\nport = 7000\nconfig = { protected-mode = false, maxmemory = 0 }\n\
                 tls = { cert-file = \"/c\", key-file = \"/k\", ca-cert-file = \"/a\", cluster-bus = true, replication = true }\n\
                 [artifacts.a]\ntemplate = \"a.j2\"\nper = \"deployment\"\npath = \"a\"\n";
     let text = "{% for node in deployment.nodes %}\n{{ node.shard }} {{ node.slots }} {{ node.role }} \

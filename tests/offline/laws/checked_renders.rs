@@ -31,7 +31,7 @@ const UNRENDERABLE: [(&str, &str); 8] = [
     ("compose", "[redis.'compose.yaml']\nplatform = 'compose'\nversion = '7.2'\nCACHE"),
     (
         "kubernetes",
-        "[memcached.m]\nplatform = 'kubernetes'\nversion = '1.6'\nconfig.ext_path = '/var/tmp/a,b:1G'",
+        "[memcached.m]\nplatform = 'kubernetes'\nversion = '1.6'\nconfig.auth-file = '/users'\nconfig.ext_path = '/var/tmp/a,b:1G'",
     ),
     // In the last two, different names in the spec become the same name in the service.
     (

@@ -75,15 +75,25 @@ fn violations(stack: &Stack) -> Option<Vec<String>> {
 
     let in_files = rules(&files);
     let in_spec = rules(&spec);
+    // A spec has every node, so it also has findings about those that `import` made up.
+    let has_guessed_nodes =
+        spec.model.as_ref().is_some_and(|model| AnyNode::all(model).count() > imported.nodes.len());
+    let has_unknowns = stack.servers.iter().any(|server| !server.unknowns.is_empty());
     for error in spec.diagnostics.iter().filter(|finding| finding.level == Level::Error) {
-        if !in_files.contains(error.rule) {
+        // Only a person can confirm a firewall, or state the settings that `import` could not read.
+        let is_question = match error.rule.name {
+            "open-memcached" => true,
+            "relative-path" | "unstated-memory-limit" | "unstated-persistence" => {
+                has_guessed_nodes || has_unknowns
+            }
+            _ => false,
+        };
+        if !in_files.contains(error.rule) && !is_question {
             violations.push(format!("the spec has a new error, {}: {}", error.rule.name, error.title));
         }
     }
 
     let Some(model) = &spec.model else { return Some(violations) };
-    // A spec has every node, so it also has findings about those that `import` made up.
-    let has_guessed_nodes = AnyNode::all(model).count() > imported.nodes.len();
     // Containers are declared together, so all replicas are known. A redis.conf shows only one of any number of servers.
     let mut shared = Facts::of(&SHARED_FACTS);
     if stack.servers.iter().all(|server| server.runtime.as_ref().is_some_and(Runtime::is_container)) {

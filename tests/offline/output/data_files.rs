@@ -5,7 +5,7 @@ use super::{Workspace, spec};
 #[test]
 fn changes_to_data_files_give_a_warning() {
     let changes = [
-        ("hz = 10", "hz = 10, appendonly = true", "`appendonly` changed: run `CONFIG SET appendonly yes`"),
+        ("hz = 10", "hz = 10, appendonly = false", "`appendonly` changed"),
         ("hz = 10", "hz = 10, dbfilename = \"x\"", "`dbfilename` changed: the next start looks for"),
         ("config =", "data-dir = \"/srv/x\"\nconfig =", "`dir` changed: the next start looks for"),
         ("hz = 10", "hz = 10, databases = 4", "with keys in a database above the limit does not start"),

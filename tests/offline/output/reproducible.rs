@@ -127,7 +127,7 @@ fn the_order_of_tables_does_not_matter() {
     let head = "format = 1\nname = \"t\"\n";
     let tables = [
         "[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n",
-        "[redis.one]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\n",
+        "[redis.one]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nconfig.maxmemory = 0\n",
         "[valkey.two]\nversion = \"8.0\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\"]\nport = 7000\n",
         "[redis.three]\nversion = \"7.0\"\ntopology = \"replicated\"\nport = 8000\ninitial-primary = \"b\"\n\
          replicas = [\"a\"]\nreplication = { password = { env = \"P\" } }\n",

@@ -32,12 +32,12 @@ pub(super) struct Project<'a> {
 }
 
 impl<'a> Project<'a> {
-    /// `keys` follow the version of the deployment `cache`.
+    /// `keys` follow the version of the deployment `cache`, which saves snapshots unless they say otherwise.
     pub(super) fn new(server: &'a Server, keys: &str) -> Self {
         let team = Team::empty();
         team.write(
             "cachewright.toml",
-            &format!("[{}.cache]\nversion = '{}'\n{keys}\n", server.engine.name(), server.minor()),
+            &format!("profiles.disk.config.appendonly = false\n[{}.cache]\nversion = '{}'\nprofiles = ['disk']\n{keys}\n", server.engine.name(), server.minor()),
         );
         Project { running: Vec::new(), team, server }
     }

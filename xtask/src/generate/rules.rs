@@ -37,7 +37,7 @@ fn index() -> Result<String> {
 }
 
 /// The rule's page, with a new level line below its summary and the real output of its example.
-fn page(rule: &Rule) -> Result<String> {
+fn page(rule: &'static Rule) -> Result<String> {
     let [title, summary, mut body] = rule.page.splitn(3, "\n\n").collect::<Vec<_>>()[..] else {
         bail!("expected a title, a summary and a description");
     };

@@ -113,11 +113,14 @@ pub struct Recorded<'a> {
 }
 
 impl Recorded<'_> {
-    /// Whether the server has no record, although it has neither restarted nor evicted since one was due.
+    /// Whether the server has no record, although it has not restarted since one was due.
     fn lacks_due_record(&self, max_age: Seconds) -> bool {
         self.status.last_backup == Some(LastBackup::NotRecorded)
             && self.counters.integer("uptime_in_seconds") > Some(max_age.0)
-            && self.counters.integer("evicted_keys") == Some(0)
+    }
+
+    fn may_have_evicted(&self) -> bool {
+        self.counters.integer("evicted_keys") != Some(0)
     }
 }
 
@@ -162,7 +165,9 @@ pub fn compare_stored(
 }
 
 fn without_record(backup: &Backup, recorded: &[Recorded<'_>]) -> Change {
-    if recorded.iter().any(|server| server.lacks_due_record(backup.policy.max_age())) {
+    let lacking: Vec<_> =
+        recorded.iter().filter(|server| server.lacks_due_record(backup.policy.max_age())).collect();
+    if lacking.iter().any(|server| !server.may_have_evicted()) {
         return difference(backup, "the servers have no record of any backup", LOOK_AT_JOB);
     }
     let key = StatusKey::LastBackup.name();
@@ -176,7 +181,9 @@ fn without_record(backup: &Backup, recorded: &[Recorded<'_>]) -> Change {
         format!("{reason}; `cachewright restore --list` shows the backups"),
     );
     // A new deployment has no backup yet, and that must not fail the run.
-    change.class = ChangeClass::Skipped;
+    if lacking.is_empty() {
+        change.class = ChangeClass::Skipped;
+    }
     change.with_span(Some(backup.span))
 }
 

@@ -55,3 +55,4 @@ pub use self::types::{
 
 /// How replicas log in to their primary.
 pub const REPLICATION_LOGIN: [&str; 4] = [MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSER];
+pub use self::settings::RESTARTS_COLD;

@@ -6,14 +6,14 @@
 use cachewright_model::peers::Address;
 use cachewright_model::users::{DEFAULT_USER, UsersOrigin};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, ReadConfig, ServerConfig, Service, SettingDifference, SettingKey, UnknownValue,
-    ValueOrigin,
+    ConfigEntry, ConfigValue, Derivation, ReadConfig, ServerConfig, Service, SettingDifference, SettingKey,
+    UnknownValue, ValueOrigin,
 };
 use cachewright_servers::catalog::{directive, module};
 use cachewright_servers::names::{
     ACLFILE, AOF_TIMESTAMP_ENABLED, AOF_USE_RDB_PREAMBLE, APPENDFILENAME, APPENDFSYNC, APPENDONLY,
     AUTO_AOF_REWRITE_MIN_SIZE, AUTO_AOF_REWRITE_PERCENTAGE, CLUSTER_CONFIG_FILE, DBFILENAME, DIR, MAXCLIENTS,
-    MONITOR, NO_APPENDFSYNC_ON_REWRITE, REPLICAOF, REQUIREPASS, STOP_WRITES_ON_BGSAVE_ERROR,
+    MONITOR, NO_APPENDFSYNC_ON_REWRITE, REPLICAOF, REQUIREPASS, SAVE, STOP_WRITES_ON_BGSAVE_ERROR,
     TLS_AUTH_CLIENTS, TLS_PORT,
 };
 use cachewright_servers::value::Value;
@@ -24,6 +24,10 @@ use super::users::ANONYMOUS_ACCESS_NOTE;
 use super::wording::{setting_name, setting_values};
 use super::{REPLICATION_LOGIN, State, cost};
 use crate::risks::{Harm, later_hazard, setting_hazard};
+
+/// The note for a running cache that stops saving.
+pub const RESTARTS_COLD: &str = "the cache keeps its keys now, but will restart cold, so that it cannot serve old values \
+                                 after a crash. To keep its snapshots, set `save`";
 
 /// The setting that turns on the feature that `name` configures, if a change to `name` can only harm those who already
 /// use that feature. The feature is off while that setting is `no` or 0.
@@ -183,6 +187,10 @@ impl SettingComparison<'_> {
         let SettingDifference { key, old, new, .. } = self.difference;
         match key.name() {
             REQUIREPASS => self.requirepass_change(change),
+            // The keys of a cache may be lost. In `diff`, the edit that makes it a cache needs its review.
+            SAVE if self.is_running() && matches!(new.origin, ValueOrigin::Derived(Derivation::Cache, _)) => {
+                Change { hazard: None, ..change }.note(RESTARTS_COLD)
+            }
             _ if self.configures_disabled_feature() => Change { hazard: None, ..change },
             // The users in the file are usually compared instead. But a spec does not read a sentinel's file, so the
             // effect is unknown.

@@ -26,6 +26,7 @@ use std::time::Instant;
 pub use self::content::is_majority;
 pub use self::paths::reject_checkout_symlinks;
 pub use self::reader::{AccessPolicy, ConfinedReader, is_stdin};
+pub use self::revision::tracked_files;
 pub use self::secrets::{LocalSecrets, SecretsFileError, SecretsWarning, parse_secrets, write_secrets};
 pub use self::text::FileText;
 pub use self::walk::Excludes;

@@ -181,6 +181,13 @@ pub(super) fn tracked_but_ignored(dir: &Path) -> Vec<PathBuf> {
     repository_root(dir).and_then(|root| git_paths(root, &args).ok()).unwrap_or_default()
 }
 
+/// The absolute paths of the files in the staging area of the repository that contains `dir`. Empty outside a repository.
+pub fn tracked_files(dir: &Path) -> Vec<PathBuf> {
+    repository_root(dir)
+        .and_then(|root| git_paths(root, &["ls-files", "--cached", "-z"]).ok())
+        .unwrap_or_default()
+}
+
 fn git_paths(root: &Path, args: &[&str]) -> Result<Vec<PathBuf>, FileError> {
     let listing = git(root, args)?;
     let names = listing.split(|byte| *byte == 0).filter(|name| !name.is_empty());

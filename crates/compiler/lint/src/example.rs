@@ -3,7 +3,16 @@
 //! The last `toml` block of a page is a spec that violates the rule, and the last `diff` block is the fix. A rule for
 //! existing servers has a `yaml`, `ini` or `conf` block instead of the spec.
 
-use cachewright_diagnostic::Rule;
+use cachewright_diagnostic::{Diagnostics, Rule};
+
+/// These rules report what a spec leaves out, and so most short specs.
+const OMISSIONS: [&str; 3] = ["open-memcached", "unstated-memory-limit", "unstated-persistence"];
+
+/// Removes the findings of the rules about omissions, except for the rule that an example is about. The example can then show only
+/// what matters for its own rule.
+pub fn ignore_omissions(diagnostics: &mut Diagnostics, subject: Option<&Rule>) {
+    diagnostics.retain_mut(|found| Some(found.rule) == subject || !OMISSIONS.contains(&found.rule.name));
+}
 
 /// The files on a rule's page.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -12,17 +21,20 @@ pub struct Example {
     pub spec: String,
     /// Other files: path and text.
     pub layers: Vec<(String, String)>,
+    /// The rule whose page has it.
+    pub rule: &'static Rule,
 }
 
 impl Example {
-    /// The files as they are on the rule's page. They violate this rule and no other.
-    pub fn failing(rule: &Rule) -> Self {
-        Example::read(example_block(rule))
+    /// The files as they are on the rule's page. They violate this rule and no other, apart from
+    /// [omissions](ignore_omissions).
+    pub fn failing(rule: &'static Rule) -> Self {
+        Example::read(rule, example_block(rule))
     }
 
     /// The same files after the fix.
-    pub fn passing(rule: &Rule) -> Self {
-        Example::read(&apply_diff(example_block(rule), last_code_block(rule, "diff")))
+    pub fn passing(rule: &'static Rule) -> Self {
+        Example::read(rule, &apply_diff(example_block(rule), last_code_block(rule, "diff")))
     }
 
     /// Whether it is about a spec, rather than about existing servers.
@@ -36,7 +48,7 @@ impl Example {
     }
 
     /// Reads a block. If it has several files, each begins with a comment that contains only its path.
-    fn read(block: &str) -> Self {
+    fn read(rule: &'static Rule, block: &str) -> Self {
         let mut spec = String::new();
         let mut layers: Vec<(String, String)> = Vec::new();
         for line in block.split_inclusive('\n') {
@@ -53,7 +65,7 @@ impl Example {
                 None => text.push_str(line),
             }
         }
-        Example { spec, layers }
+        Example { spec, layers, rule }
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::iter::once;
 
 use cachewright_diagnostic::{Span, Spanned, quoted_list};
+use cachewright_model::access::Reachability;
 use cachewright_model::peers::Peer;
 use cachewright_model::spec::Purpose;
 use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Node, ReadConfig, Topology};
@@ -32,6 +33,17 @@ pub(super) fn matching_nodes<'m>(
     predicate: impl Fn(&EffectiveConfig<'m>) -> bool,
 ) -> Vec<EffectiveConfig<'m>> {
     servers.configs().filter(predicate).collect()
+}
+
+/// Whether other machines can connect to a node that listens this widely. A container of a Compose project listens on all
+/// of its addresses, but only a published port leaves the machine.
+pub(super) fn is_reached_by_other_machines(deployment: &Deployment, listens: Option<Reachability>) -> bool {
+    if deployment.platform().is_one_machine()
+        && deployment.published_port().is_none_or(|port| port.is_loopback)
+    {
+        return false;
+    }
+    listens > Some(Reachability::Host)
 }
 
 /// Whether any server or sentinel has this setting. Each has about ten links, so this takes far fewer lookups than

@@ -1,11 +1,19 @@
 //! Helpers for unit tests: small specs, and what the compiler reports for them.
 
 use cachewright_compile::example::compile_example;
-use cachewright_diagnostic::Diagnostic;
+use cachewright_diagnostic::{Diagnostic, Rule};
 
-/// Compiles a spec, and returns its diagnostics in source order.
+use crate::example::ignore_omissions;
+
+/// Compiles a spec, and returns its diagnostics in source order, without those about omissions.
 pub(crate) fn diagnose(spec: &str) -> Vec<Diagnostic> {
-    compile_example(spec, &[]).diagnostics.into_iter().collect()
+    let mut diagnostics = compile_example(spec, &[]).diagnostics;
+    ignore_omissions(&mut diagnostics, None);
+    diagnostics.into_iter().collect()
+}
+
+pub(crate) fn is_reported(rule: &Rule, spec: &str) -> bool {
+    compile_example(spec, &[]).diagnostics.iter().any(|found| found.rule == rule)
 }
 
 /// The names of the rules that a spec violates, in source order.

@@ -100,7 +100,8 @@ impl Connection {
             Some(client) => {
                 let handshake = handshake(client, &server.address, tcp, unconfirmed.take());
                 let stream = timeout_at(deadline, handshake).await.unwrap_or(Err(Error::Timeout))?;
-                let certificate = stream.get_ref().1.peer_certificates().and_then(Certificate::from_chain);
+                let certificate =
+                    stream.get_ref().1.peer_certificates().and_then(|chain| client.served(chain));
                 (Box::new(stream), certificate)
             }
         };

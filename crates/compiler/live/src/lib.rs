@@ -99,7 +99,7 @@ use cachewright_model::peers;
 use cachewright_servers::text::shell::printable_word;
 
 pub use self::backup_status::{BackupStatus, LastBackup, read_backup_status};
-pub use self::certificate::{Authorities, Certificate, CertificateProblem, KeyError, Usage};
+pub use self::certificate::{Authorities, Certificate, CertificateProblem, Issuer, KeyError, Usage};
 pub use self::connection::Timeouts;
 pub use self::discover::{
     DiscoverOptions, Discovery, FoundServer, FoundSet, PeerSearch, Seed, discover, missing_commands,

@@ -136,6 +136,15 @@ impl TlsClient {
         self.certificate.as_ref()
     }
 
+    /// The certificate that a server has shown in a handshake.
+    pub(super) fn served(&self, chain: &[CertificateDer<'static>]) -> Option<Certificate> {
+        let certificate = Certificate::from_chain(chain)?;
+        Some(match &self.verifier.authorities {
+            Some(authorities) => certificate.with_overdue_issuer(authorities, OffsetDateTime::now_utc()),
+            None => certificate,
+        })
+    }
+
     /// The same client, with these exceptions in place of the ones that it had.
     #[must_use]
     pub fn with_exceptions(&self, exceptions: TrustExceptions) -> Self {

@@ -192,7 +192,7 @@ impl<'m> Explainer<'m> {
         if let Some(setting) = monitor.settings.get(name) {
             return Some(explain_sentinel_setting(setting, Some(monitor)));
         }
-        let source = match (name, &sentinel_set.auth) {
+        let source = match (name, monitor.login(sentinel_set)) {
             _ if deployment.invalid_settings.contains(name) => {
                 SettingSource::Invalid(monitor.settings.dropped_at(name))
             }

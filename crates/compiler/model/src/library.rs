@@ -38,6 +38,9 @@ pub struct Library {
     pub(super) categories: Vec<String>,
     #[serde(default)]
     pub(super) denied_categories: Vec<String>,
+    /// The commands of `categories` that it does not get, separated by spaces.
+    #[serde(default)]
+    pub(super) denied_commands: String,
     /// The commands that it sends, separated by spaces, with `|` before a subcommand.
     pub(super) commands: String,
 }

@@ -65,6 +65,12 @@ pub enum Derivation {
     Modules,
     #[strum(to_string = "the platform")]
     Platform,
+    #[strum(to_string = "its use as a cache, which must not serve old values after a crash")]
+    Cache,
+    #[strum(to_string = "the default for all but a cache, so that a crash keeps the keys")]
+    Durability,
+    #[strum(to_string = "its automatic failover, to limit the writes that a network partition loses")]
+    Partitions,
 }
 
 impl Derivation {
@@ -77,6 +83,9 @@ impl Derivation {
                 | Derivation::Backup
                 | Derivation::ReplicaOf
                 | Derivation::Platform
+                | Derivation::Cache
+                | Derivation::Durability
+                | Derivation::Partitions
         )
     }
 }

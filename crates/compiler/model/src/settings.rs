@@ -86,6 +86,11 @@ impl Setting {
         }
     }
 
+    /// Whether it is an eviction policy that may delete any key.
+    pub(crate) fn evicts_any_key(&self) -> bool {
+        matches!(self.value, SettingValue::Value(Value::Enum(policy)) if policy.starts_with("allkeys-"))
+    }
+
     /// The arguments of each line. Empty unless the value is stored as untyped lines.
     pub fn lines(&self) -> &[Vec<String>] {
         match &self.value {

@@ -10,7 +10,9 @@ use std::sync::{Arc, OnceLock};
 
 use cachewright_diagnostic::{Owner, Span, Spanned};
 use cachewright_servers::catalog::{Target, acl};
-use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, PORT, REPLICAOF, REQUIREPASS, TLS_PORT};
+use cachewright_servers::names::{
+    ACL_PUBSUB_DEFAULT, MAXMEMORY_POLICY, PORT, REPLICAOF, REQUIREPASS, TLS_PORT,
+};
 use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::Value;
 
@@ -284,8 +286,10 @@ pub struct Deployment {
     pub users: Vec<User>,
     /// The primary outside the spec from which all its nodes replicate.
     pub replica_of: Option<Address>,
-    /// The user that replicas log in as.
+    /// The user that replicas log in as with a password.
     pub replication: Option<Login>,
+    /// The user that replicas log in as with their certificate.
+    pub certificate_user: Option<Spanned<String>>,
     /// The user that sentinels log in as on the servers that they monitor, and on each other if it is their [`Self::admin`].
     pub auth: Option<Login>,
     /// The user that the `drift` command logs in as.
@@ -336,6 +340,7 @@ impl Deployment {
             users: Vec::new(),
             replica_of: None,
             replication: None,
+            certificate_user: None,
             auth: None,
             observer: None,
             backup: None,
@@ -354,6 +359,14 @@ impl Deployment {
     /// Whether its nodes are Redis or Valkey servers.
     pub fn is_server(&self) -> bool {
         self.kind == NodeKind::Server
+    }
+
+    /// The name of the user that `replication` gives its replicas, with a password or a certificate.
+    pub fn replication_user(&self) -> Option<&str> {
+        match &self.replication {
+            Some(login) => Some(login.user.as_ref().map_or(DEFAULT_USER, |user| user.as_str())),
+            None => Some(self.certificate_user.as_ref()?),
+        }
     }
 
     pub fn is_monitored(&self) -> bool {
@@ -426,20 +439,19 @@ impl Deployment {
     ///
     /// The first of these that applies is used:
     ///
-    /// 1. The replication login.
-    /// 2. If there are no users, the default user with `requirepass`.
-    /// 3. The admin user, unless the servers are standalone and have no TLS.
-    /// 4. Any user that can run health probes.
+    /// 1. If there are no users, the default user with `requirepass`.
+    /// 2. The admin user, unless the servers are standalone and have no TLS.
+    /// 3. If the servers have no peers, any user that can run health probes.
     pub fn container_login(&self) -> Option<(Option<&str>, Option<&SecretRef>)> {
-        if let Some(login) = &self.replication {
-            return Some((login.user.as_ref().map(|user| user.value.as_str()), Some(&login.password.value)));
-        }
         if self.users.is_empty() {
             return Some((None, self.shared_settings.get(REQUIREPASS).and_then(Setting::secret)));
         }
 
         // The scripts also form clusters, do switchovers and load renewed certificates, which needs more than `INFO`.
         let admin = if self.is_standalone() && self.tls.is_none() { None } else { self.admin() };
+        if admin.is_none() && self.has_peers() {
+            return None;
+        }
         // `false` sorts first: prefer a derived user, then `default`.
         let preference = |user: &&User| (user.derived_from.is_none(), user.name.value != DEFAULT_USER);
         let user = admin
@@ -582,8 +594,21 @@ impl Deployment {
         }
     }
 
-    /// Whether it is declared with `purpose = "cache"`, so that its data can be recomputed.
+    /// Whether all of its nodes are [caches](Self::is_cache_node).
     pub fn is_cache(&self) -> bool {
+        self.nodes.iter().all(|node| self.is_cache_node(node))
+    }
+
+    /// Whether the data of a node can be computed again: the `purpose` says so, or there is none and the node may evict any key.
+    pub fn is_cache_node(&self, node: &Node) -> bool {
+        match self.spec.purpose {
+            Some(_) => self.is_declared_cache(),
+            None => self.setting(node, MAXMEMORY_POLICY).is_some_and(Setting::evicts_any_key),
+        }
+    }
+
+    /// Whether it has `purpose = "cache"`.
+    pub fn is_declared_cache(&self) -> bool {
         self.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache)
     }
 
@@ -685,6 +710,15 @@ pub struct Monitor {
     pub settings: Settings,
     /// The settings whose value Sentinel would misread, such as `30s`. They are already reported.
     pub misread_settings: BTreeSet<String>,
+    /// Whether the sentinels log in on the servers with their certificate, and send no password.
+    pub uses_certificate: bool,
+}
+
+impl Monitor {
+    /// The user and password that the sentinels of `set` send to the servers, unless `settings` has others.
+    pub fn login<'s>(&self, set: &'s Deployment) -> Option<&'s Login> {
+        if self.uses_certificate { None } else { set.auth.as_ref() }
+    }
 }
 
 /// The number of a shard, counted from 1. It does not change when other shards are added or removed.

@@ -7,6 +7,10 @@ use cachewright_servers::names::RENAME_COMMAND;
 use crate::backend::by_platform;
 use crate::{backup, files, proxy};
 
+/// The advice for a deployment whose scripts have no login.
+pub(crate) const ADD_ADMIN: &str =
+    "add `users.admin = { password.env = \"ADMIN_PASSWORD\", rules = \"~* +@all\" }`";
+
 /// The findings of the rule `unsupported-on-platform`, apart from those that lowering reports, and what keeps
 /// the backup job or a proxy from working.
 pub fn check(model: &Model) -> Vec<Diagnostic> {

@@ -49,7 +49,7 @@
 //! |---|---|
 //! | `files` | plain files, which the user installs and starts |
 //! | [`hosts`] | systemd units and kernel settings |
-//! | `cluster_script` | `bootstrap.sh`, for those two |
+//! | `bootstrap_script` | `bootstrap.sh`, for those two |
 //! | [`compose`], [`kubernetes`] | their manifests; `containers` has what they share |
 //! | `elasticache`, `redis_cloud`, `redis_enterprise` | Terraform, request bodies or custom resources, and their readers; `managed` has what they share |
 //! | `backup`, `client` | the variables and the schedule of backup.sh; how scripts connect to a server |
@@ -60,9 +60,9 @@
 
 mod backend;
 mod backup;
+mod bootstrap_script;
 mod check;
 mod client;
-mod cluster_script;
 mod commands;
 pub mod compose;
 mod containers;

@@ -24,6 +24,11 @@ pub struct Artifact {
 }
 
 impl Artifact {
+    /// Whether it contains the value of a secret, or its hash.
+    pub fn has_secrets(&self) -> bool {
+        self.secrets.iter().any(|slot| slot.filled)
+    }
+
     /// The mode as four octal digits.
     pub fn mode_text(&self) -> String {
         format!("{:04o}", self.mode)

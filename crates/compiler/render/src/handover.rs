@@ -43,6 +43,15 @@ pub fn holds_back_replicas(node: &AnyNode<'_>) -> bool {
     node.deployment.is_monitored() && node.deployment.has_peers() && has_scripts
 }
 
+/// Whether the node is the initial primary of a shard, and its unit takes that role back after a restart. The spec spreads
+/// those nodes so that no host has most of the primaries.
+pub fn takes_role_back(node: &AnyNode<'_>) -> bool {
+    let deployment = node.deployment;
+    let Topology::Cluster { shards } = &deployment.topology else { return false };
+    let index = deployment.nodes.element_offset(node.node);
+    unit_hands_over(node) && shards.iter().any(|shard| Some(shard.primary) == index)
+}
+
 /// Whether the scripts of the node's unit log in to it as its admin: to switch over, or to reload certificates.
 pub(super) fn unit_logs_in(node: &AnyNode<'_>) -> bool {
     unit_hands_over(node) || (!node.platform().has_containers() && has_certificates(node))
@@ -101,6 +110,17 @@ pub(super) fn variables(model: &Model, node: &AnyNode<'_>, admin: Option<&User>)
         ]);
     }
     variables
+}
+
+/// The logins with which container.sh asks other nodes about their state, and uses the channel of the sentinels.
+pub fn peer_logins(model: &Model, deployment: &Deployment) -> Variables {
+    let replica = deployment.replication.as_ref().map(|login| {
+        login_as(login.user.as_ref().map_or(DEFAULT_USER, |user| user.value.as_str()), &login.password)
+    });
+    vec![
+        ("replica_login", replica.unwrap_or_default()),
+        ("sentinel_login", user_of_sentinels(model, deployment).and_then(login).unwrap_or_default()),
+    ]
 }
 
 /// The passwords that host-client.sh logs in with. The replicas' user gets no more permissions for a switchover, because `drift`

@@ -7,6 +7,7 @@
 
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, Topology};
+use cachewright_servers::names::{ENABLE_SASL, ENABLE_SSL, PROTOCOL};
 
 use super::artifact::{Artifact, InstallPolicy, SCRIPT_MODE, WORLD_READABLE_MODE};
 use super::handover::{holds_back_replicas, unit_hands_over, unit_logs_in};
@@ -33,6 +34,7 @@ macro_rules! scripts {
 
 scripts! {
     pub BACKUP = "backup";
+    pub BOOTSTRAP_CLIENT = "bootstrap-client";
     CERTIFICATES = "certificates";
     CLUSTER = "cluster";
     COMMON = "common";
@@ -41,18 +43,22 @@ scripts! {
     CONTAINER_CLUSTER = "container-cluster";
     CONTAINER_NAMESPACE = "container-namespace";
     CONTAINER_PEERS = "container-peers";
+    CONTAINER_REPLICATED = "container-replicated";
     CONTAINER_SENTINEL = "container-sentinel";
     CONTAINER_WATCHED = "container-watched";
     CRASHES = "crashes";
     DATA_DIR = "data-dir";
     DATA_FILES = "data-files";
     pub FORM_CLUSTER = "form-cluster";
+    pub FORM_SET = "form-set";
     HANDOVER = "handover";
     HANDOVER_CLUSTER = "handover-cluster";
     HANDOVER_WATCHED = "handover-watched";
     HOLD = "hold";
     HOST = "host";
     HOST_CLIENT = "host-client";
+    pub KEEP_ROLES = "keep-roles";
+    pub MEMCACHED_RELOAD = "memcached-reload";
     PEERS = "peers";
     pub PROXY = "proxy";
     ROLES = "roles";
@@ -60,6 +66,7 @@ scripts! {
     SECRETS = "secrets";
     SENTINEL = "sentinel";
     SENTINEL_LOGIN = "sentinel-login";
+    pub SENTINEL_STATE = "sentinel-state";
     START = "start";
     STOP = "stop";
     pub TOOLS = "tools";
@@ -90,10 +97,10 @@ pub fn names(parts: &[Script]) -> String {
     parts.iter().map(|part| part.name).collect::<Vec<_>>().join(" ")
 }
 
-/// All scripts that a node runs. A memcached has none.
+/// All scripts that a node runs.
 pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     if node.kind() == NodeKind::Memcached {
-        return Vec::new();
+        return if memcached_reloads(node) { vec![MEMCACHED_RELOAD] } else { Vec::new() };
     }
     let mut scripts = vec![COMMON, START, TOOLS];
     scripts.extend(start_parts(model, node));
@@ -116,15 +123,25 @@ pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     scripts
 }
 
+/// Whether the unit of a memcached loads a renewed certificate. The command for that is only in the text protocol.
+pub fn memcached_reloads(node: &AnyNode<'_>) -> bool {
+    let is_binary = node.setting(ENABLE_SASL).is_some()
+        || node.setting(PROTOCOL).is_some_and(|protocol| protocol.first_arg() == Some("binary"));
+    node.platform().has_units() && node.setting(ENABLE_SSL).is_some() && !is_binary
+}
+
 /// The scripts that start.sh sources, in order.
 pub(super) fn start_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     let is_on_host = !node.platform().has_containers();
     let mut parts = secret_parts(model, node);
     let may_persist = node.config().and_then(|config| config.persists()) != Some(false);
     // A server may find data files at its start if it saves them, if it gets a snapshot from a peer, or if an earlier
-    // server on its host left some.
-    let may_have_data =
-        node.deployment.is_server() && (is_on_host || node.deployment.has_peers() || may_persist);
+    // server left some: on its host, or in the volume of a cache.
+    let may_have_data = node.deployment.is_server()
+        && (is_on_host
+            || node.deployment.has_peers()
+            || may_persist
+            || node.deployment.is_cache_node(node.node));
     if is_on_host || may_have_data {
         parts.push(DATA_DIR);
     }
@@ -140,7 +157,7 @@ pub(super) fn start_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
         parts.push(PEERS);
     }
     if node.deployment.is_sentinel() {
-        parts.push(SENTINEL);
+        parts.extend([SENTINEL_STATE, SENTINEL]);
     }
     if introduces_login {
         parts.push(SENTINEL_LOGIN);
@@ -177,7 +194,8 @@ pub fn container_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
         match node.deployment.topology {
             Topology::Sentinel { .. } => parts.extend([HOLD, CONTAINER_WATCHED]),
             Topology::Cluster { .. } => parts.push(CONTAINER_CLUSTER),
-            Topology::Standalone | Topology::Replicated { .. } => {}
+            Topology::Replicated { .. } => parts.push(CONTAINER_REPLICATED),
+            Topology::Standalone => {}
         }
     }
     parts

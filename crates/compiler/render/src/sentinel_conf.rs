@@ -1,13 +1,11 @@
 //! Renders sentinel.conf: server directives, global Sentinel settings, and a section for each monitored deployment.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::peers::Address;
 use cachewright_model::{Deployment, Monitor, Node, Topology};
-use cachewright_servers::names::{AUTH_PASS, AUTH_USER, KNOWN_REPLICA, MONITOR};
+use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MONITOR};
 use serde::Serialize;
 
 use super::artifact::{GROUP_READABLE_MODE, SecretSlot};
-use super::endpoint::replica_address;
 use super::error::RenderErrorKind;
 use super::incomplete::start_guard;
 use super::renderer::{FileLocation, Renderer};
@@ -156,19 +154,12 @@ fn monitor_section(
         let quorum = monitor.quorum.value.to_string();
         lines.push_args(&[MONITOR, name, address, &port, &quorum])?;
     }
-    // A sentinel usually learns of replicas from their primary. Plain files have no roles, so it must be told.
-    if deployment.platform().has_plain_files() {
-        for replica in deployment.nodes.iter().filter(|node| !deployment.is_initial_primary(node)) {
-            let Address { host, port } = replica_address(renderer.model, deployment, replica);
-            lines.push_args(&[KNOWN_REPLICA, name, &host, &port.to_string()])?;
-        }
-    }
     for setting in monitor.settings.list() {
         lines.push_setting(options, setting, Some(name))?;
     }
     // Settings of the deployment override the credentials of the sentinel set.
     let is_overridden = |option: &str| monitor.settings.get(option).is_some();
-    if let Some(login) = &set.auth {
+    if let Some(login) = monitor.login(set) {
         if !is_overridden(AUTH_USER)
             && let Some(user) = &login.user
         {

@@ -96,15 +96,15 @@ fn add_first_role(
         // After a failover, a file with the first role would make the primary drop its data for that of a replica.
         push_comment(
             &mut text,
-            "No role: the sentinels make this server a replica, unless it is the primary.",
+            "No role: bootstrap.sh makes this server a replica, unless it is the primary.",
         );
     } else {
         let Some(primary) = deployment.initial_upstream(model, node) else { return Ok(()) };
         let address = [primary.host, primary.port.to_string()];
         let comment = if deployment.replica_of.is_some() {
-            "Never start the server on this file after the cut-over: it would replace its keys with the old ones."
+            "Install this file with keep-roles.sh. After the cut-over, this line would replace the keys with the old ones."
         } else {
-            "The role at the first start. A failover changes it."
+            "The role at the first start. A failover changes it, so install this file with keep-roles.sh."
         };
         push_comment(&mut text, comment);
         push_line(&mut text, REPLICAOF, &address).map_err(|cause| unrepresentable(REPLICAOF, None, cause))?;

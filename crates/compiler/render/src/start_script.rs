@@ -251,7 +251,11 @@ fn server_variables(
     let any_peer_may_save = peers.iter().any(|peer| {
         AnyNode::new(deployment, peer).config().and_then(|config| config.persists()) != Some(false)
     });
+    let is_cache = deployment.is_cache_node(node);
     let mut variables = Variables::new();
+    if is_cache {
+        variables.push(("is_cache", flag(true)));
+    }
     if let Some(primary) = &deployment.replica_of {
         variables.push((REPLICA_OF_VARIABLE, format!("{} {}", primary.host, primary.port)));
     }
@@ -270,7 +274,7 @@ fn server_variables(
         ("peers_save", flag(any_peer_may_save)),
         // Lets a primary start although it has lost its data: nothing would promote a replica, and a cache is better
         // empty than down.
-        ("accepts_loss", flag(kind == "replicated" && deployment.is_cache())),
+        ("accepts_loss", flag(kind == "replicated" && is_cache)),
         ("moves", if primary.is_some() { port_moves(renderer, [deployment]) } else { String::new() }),
         // With a configuration file, Redis 6.0 has no default save points.
         ("default_save", facts(SAVE).and_then(|save| save.default).unwrap_or_default().to_owned()),

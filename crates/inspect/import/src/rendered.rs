@@ -39,6 +39,10 @@ impl Rendered<'_> {
         deployment.is_server().then(|| [host, deployment.replication_port(node).to_string()])
     }
 
+    pub(super) fn host(&self) -> &cachewright_model::Host {
+        self.model.host(self.node.host())
+    }
+
     /// Whether the node starts as a primary.
     pub(super) fn is_primary(&self) -> bool {
         let AnyNode { deployment, node } = self.node;

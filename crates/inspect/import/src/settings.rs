@@ -9,16 +9,19 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::Span;
 use cachewright_model::peers::Network;
 use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
-use cachewright_model::{Derivation, ReadConfig, UnknownScope};
+use cachewright_model::{Derivation, ReadConfig, SettingKey, UnknownScope};
 use cachewright_scan::ConfigKind;
 use cachewright_scan::existing::LineKey;
 use cachewright_servers::names::{
-    ACLFILE, CLUSTER_ENABLED, DIR, INCLUDE, MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSER, REPLICAOF,
-    REQUIREPASS,
+    ACLFILE, APPENDONLY, CLUSTER_ENABLED, CLUSTER_NODE_TIMEOUT, DIR, INCLUDE, MASTERAUTH, MASTERUSER,
+    MAXMEMORY, MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, PRIMARYAUTH, PRIMARYUSER, REPLICAOF, REQUIREPASS,
+    SAVE,
 };
 
 use super::rendered::Rendered;
-use crate::to_spec::{ImportedInstance, SpecDraft, same_value, set_path, set_path_with_span, user_record};
+use crate::to_spec::{
+    ImportedInstance, SpecDraft, lines_value, same_value, set_path, set_path_with_span, user_record,
+};
 
 const REPLICA_PASSWORD: [&str; 2] = [MASTERAUTH, PRIMARYAUTH];
 const REPLICA_USER: [&str; 2] = [MASTERUSER, PRIMARYUSER];
@@ -145,7 +148,40 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
             settings.set(key.name(), RawValue::Text(default.to_string()), Span::default());
         }
     }
+    if node.node.deployment.is_server() {
+        state_choices(&mut settings, instance, node);
+    }
     settings
+}
+
+/// Adds the server's own value of each setting that a spec would otherwise choose, or ask for.
+fn state_choices(settings: &mut RawTable, instance: &ImportedInstance<'_>, node: &Rendered<'_>) {
+    let config = &instance.config;
+    // Either one turns the default persistence off, whatever the eviction policy is.
+    let persistence = if config.bool_equals(APPENDONLY, true) { APPENDONLY } else { SAVE };
+    for name in [persistence, MAXMEMORY, CLUSTER_NODE_TIMEOUT, MIN_REPLICAS_TO_WRITE, MIN_REPLICAS_MAX_LAG] {
+        let key = SettingKey::setting(&instance.target, name);
+        let is_needed = match name {
+            CLUSTER_NODE_TIMEOUT | MIN_REPLICAS_TO_WRITE | MIN_REPLICAS_MAX_LAG => {
+                let has_no_effect =
+                    name == MIN_REPLICAS_MAX_LAG && config.number(MIN_REPLICAS_TO_WRITE) == Some(0);
+                node.derivation(&key) == Some(Derivation::Partitions) && !has_no_effect
+            }
+            _ => true,
+        };
+        if is_needed
+            && settings.get(name).is_none()
+            && !instance.is_withheld(&key)
+            && let Some(value) = config.value(name)
+        {
+            settings.set(name, lines_value(&instance.target, &key, &[value]), Span::default());
+        }
+    }
+    // A spec for another machine must name the directory, even if it is the one in which the server is started.
+    let is_remote = !node.host().is_loopback();
+    if instance.platform.has_plain_files() && is_remote && instance.has_default_dir() {
+        settings.set(DIR, RawValue::Text("./".to_owned()), Span::default());
+    }
 }
 
 /// `{ override = value }`.

@@ -98,6 +98,8 @@ fn verdicts(files: &[(&str, &str)]) -> [String; 2] {
         let describe = |found: &Diagnostic| format!("{} {}", found.level.name(), found.rule.name);
         // Files do not say which machine each server runs on.
         let found = checked.diagnostics.iter().filter(|found| found.rule.name != "open-cluster-bus");
+        // Nor do they show the directory of a server that `import` has made up.
+        let found = found.filter(|found| found.rule.name != "relative-path");
         found.map(describe).collect::<Vec<_>>().join(", ")
     })
 }

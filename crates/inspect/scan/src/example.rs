@@ -4,7 +4,7 @@ use std::path::Path;
 
 use cachewright_compile::Compiled;
 use cachewright_compile::example::{EXAMPLE_DAY, compile_example};
-use cachewright_lint::example::Example;
+use cachewright_lint::example::{Example, ignore_omissions};
 use cachewright_model::spec::MemoryFiles;
 
 use crate::existing::check_stack;
@@ -29,5 +29,8 @@ pub fn check_example(files: &[(&str, &str)]) -> Compiled {
 /// Checks the example of a rule's page, which is a spec or the files of existing servers.
 pub fn check_page_example(example: &Example) -> Compiled {
     let files = example.files();
-    if example.is_spec() { compile_example(&example.spec, &files) } else { check_example(&files) }
+    let mut compiled =
+        if example.is_spec() { compile_example(&example.spec, &files) } else { check_example(&files) };
+    ignore_omissions(&mut compiled.diagnostics, Some(example.rule));
+    compiled
 }

@@ -398,6 +398,13 @@ impl Rewriter<'_> {
             }
         }
 
+        // All local servers share one certificate, which cannot have the name of each user.
+        if node.deployment.certificate_user.is_some()
+            && let Some(login) = group.table_mut("replication")
+        {
+            login.set("password", table([("env", text("LOCAL_REPLICA_PASSWORD"))], span), span);
+        }
+
         // `up` runs `apply`, which needs a user that may change the servers.
         if node.deployment.is_server()
             && node.deployment.admin().is_none()

@@ -108,6 +108,9 @@ impl Fleet {
             let place = if on_hosts { "hosts = [\"a\"]" } else { "count = 1" };
             writeln!(spec, "\n[memcached.fragments]\nversion = \"1.6\"\n{place}\nconfig.memory-limit = 128")
                 .unwrap();
+            if platform != "compose" {
+                spec.push_str("lints.open-memcached = \"allow\"\n");
+            }
         }
         Some(spec)
     }
@@ -140,6 +143,12 @@ impl Fleet {
         if platform == "elasticache" {
             spec.push_str("managed.node-type = \"cache.m7g.large\"\n");
         }
+        if platform == "files" {
+            spec.push_str("data-dir = \"/var/lib/cache\"\n");
+        }
+        if self.app_rules.is_some() && *topology == "cluster" && !is_managed && platform != "compose" {
+            spec.push_str("lints.open-cluster-bus = \"allow\"\n");
+        }
         if self.app_rules.is_some() && *topology != "standalone" {
             spec.push_str(
                 "replication = { user = \"replica\", password = { env = \"REPLICA_PASSWORD\" } }\n",
@@ -151,6 +160,10 @@ impl Fleet {
             if !is_managed || PORTABLE_SETTINGS.contains(setting) {
                 writeln!(spec, "{setting}").unwrap();
             }
+        }
+        // Plain files must say how they save.
+        if platform == "files" && !self.settings.iter().any(|setting| setting.starts_with("appendonly")) {
+            spec.push_str("appendonly = false\n");
         }
         if self.app_rules.is_none() && !is_managed {
             // Otherwise the servers would refuse each other.

@@ -28,7 +28,7 @@ pub(super) fn image(engine: Engine) -> String {
     format!("{}:test", engine.name())
 }
 
-pub(super) fn cluster_script() -> Command {
+pub(super) fn bootstrap_script() -> Command {
     Command::new(repo_path("tests/servers/platforms/kubernetes/cluster.sh"))
 }
 
@@ -39,7 +39,7 @@ struct Cluster {
 
 impl Cluster {
     fn command(&self, name: &str) -> Command {
-        let mut command = cluster_script();
+        let mut command = bootstrap_script();
         command.arg(name).env(STATE_VARIABLE, self.dir.path().join("state"));
         command.env("KUBE_TOOLS", repo_path(".tools")).env("KUBE_IMAGES", self.dir.path().join("images.tar"));
         command

@@ -21,7 +21,7 @@ use cachewright_test_servers::tls::{Certificates, Terms};
 use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::try_until;
 
-use self::cluster::{EXPORTER_IMAGE, cluster_script, image, in_cluster};
+use self::cluster::{EXPORTER_IMAGE, bootstrap_script, image, in_cluster};
 use self::release::{Release, SPEC_FILE, TIMEOUT, access, spread_spec, wait_for_round};
 use super::{PASSWORD, Topology, render_example};
 use crate::apply::dead_primary::pause_writes;
@@ -277,10 +277,10 @@ fn drain_a_node(releases: &[(Release, Topology)]) {
 fn power_off_a_node(releases: &[(Release, Topology)]) {
     let writers = start_writers(releases);
     let before = Instant::now();
-    run_successfully(cluster_script().args(["power-off", "2"]));
+    run_successfully(bootstrap_script().args(["power-off", "2"]));
     let after = Instant::now();
     writers.iter().for_each(wait_for_round);
-    run_successfully(cluster_script().args(["power-on", "2"]));
+    run_successfully(bootstrap_script().args(["power-on", "2"]));
 
     at_once(releases.iter().zip(writers), |((release, _), writer)| {
         // The failovers may have put two primaries of a cluster on one node.

@@ -10,7 +10,7 @@ use cachewright_test_servers::tools::run_successfully;
 use cachewright_test_servers::wait::try_until;
 use tempfile::TempDir;
 
-use super::cluster::{cluster_script, image, server};
+use super::cluster::{bootstrap_script, image, server};
 use crate::platforms::{PASSWORD, Topology, VARIABLES, render, spec};
 use crate::support::cli::{BINARY, Run, capture, stdout_and_stderr};
 use crate::support::writer::{Access, Load, Writer};
@@ -116,7 +116,7 @@ impl Release {
     /// Runs cachewright on a machine that only reaches the API server. The first word is the command.
     pub(super) fn cachewright(&self, line: &str) -> Run {
         let mut words = line.split(' ');
-        let mut command = cluster_script();
+        let mut command = bootstrap_script();
         command.args(["outside", BINARY, words.next().unwrap(), SPEC_FILE]).args(words);
         command.env("CACHEWRIGHT_SERVERS", server(Engine::Redis).binary.parent().unwrap());
         capture(command.envs(VARIABLES.map(|name| (name, PASSWORD))).current_dir(&self.dir))

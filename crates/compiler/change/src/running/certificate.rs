@@ -54,6 +54,8 @@ pub enum CertificateFault {
     CertificateTooEarly { owner: String, peer: String },
     /// The new CA file of `peer` lacks the authority of the certificate that `owner` still uses.
     AuthorityRemovedTooEarly { owner: String, peer: String },
+    /// `owner` logs in with its certificate, whose common name is not that of its user.
+    WrongUser { owner: String, user: String },
     /// Holds the path of the key.
     WrongKey(String),
     /// Holds the path of a key whose password is missing or wrong.
@@ -93,6 +95,11 @@ impl fmt::Display for CertificateFault {
                 f,
                 "the CA file of {peer} lacks the authority of the certificate that {owner} still uses. Put that authority \
                  back until all servers have new certificates. {ORDER}"
+            ),
+            CertificateFault::WrongUser { owner, user } => write!(
+                f,
+                "{owner} logs in with its certificate, so that needs the common name `{user}`. Issue such a certificate, or \
+                 give `replication` a password"
             ),
             CertificateFault::WrongKey(path) => {
                 write!(
@@ -231,19 +238,28 @@ pub(super) fn compare(
     Some(overdue(served, reload, now)?.with_span(span))
 }
 
-/// The drift of a certificate that has expired, or should have been renewed. `reload` says how its server loads a new one.
+/// The drift of a certificate or of its authority, if that has expired or should have been renewed. `reload` says how
+/// the server loads a new certificate.
 pub fn overdue(served: &Certificate, reload: &str, now: OffsetDateTime) -> Option<Change> {
-    if !served.is_overdue(now) {
-        return None;
-    }
-    let until = served.valid_until()?;
-    let note = match (until.date() - now.date()).whole_days() {
-        _ if until < now => "the certificate has expired".to_owned(),
-        0 => "the certificate expires today".to_owned(),
-        1 => "the certificate expires tomorrow".to_owned(),
-        days => format!("the certificate expires in {days} days"),
+    let own_end = served.valid_until()?;
+    let (what, until, advice) = match served.overdue_issuer() {
+        Some(issuer) if issuer.valid_until < own_end || !served.is_overdue(now) => (
+            format!("its authority `{}`", issuer.subject),
+            issuer.valid_until,
+            "replace the authority: see `cachewright explain tls#change-the-authority`".to_owned(),
+        ),
+        _ if served.is_overdue(now) => {
+            ("the certificate".to_owned(), own_end, format!("renew the certificate files, and then {reload}"))
+        }
+        _ => return None,
     };
-    let renew = Action::Manual(format!("renew the certificate files, and then {reload}"));
+    let note = match (until.date() - now.date()).whole_days() {
+        _ if until < now => format!("{what} has expired"),
+        0 => format!("{what} expires today"),
+        1 => format!("{what} expires tomorrow"),
+        days => format!("{what} expires in {days} days"),
+    };
+    let renew = Action::Manual(advice);
     let change =
         Change::new(Subject::Certificate, ChangeClass::Changed, ComparedValue::Unknown, validity(until));
     Some(change.action(renew).note(note))

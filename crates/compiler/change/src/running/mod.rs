@@ -2,6 +2,7 @@
 
 pub mod certificate;
 pub(crate) mod group;
+mod notices;
 mod server;
 pub mod serving;
 

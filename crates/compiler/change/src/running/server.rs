@@ -6,10 +6,10 @@ use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, ServerConfig};
 use cachewright_servers::catalog::{Target, VersionRange};
 use cachewright_servers::names::{
-    CLUSTER_ANNOUNCE_IP, DAEMONIZE, DIR, PIDFILE, PROC_TITLE_TEMPLATE, SENTINEL_PASS, SENTINEL_USER,
-    SUPERVISED,
+    CLUSTER_ANNOUNCE_IP, DAEMONIZE, DIR, PIDFILE, SENTINEL_PASS, SENTINEL_USER, SUPERVISED,
 };
 
+use super::notices;
 use crate::secrets::SecretCache;
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use crate::{config, tls_move};
@@ -53,7 +53,7 @@ pub(super) fn compare(
             skipped(Subject::AllUsers, "clients cannot list the users: give the sentinels an `observer`");
     }
     withhold_login_commands(&mut changes, node);
-    explain_set_aside_data(&mut changes, running);
+    notices::explain(&mut changes, running);
     tls_move::adjust(&mut changes, running, node);
     // The address differs from the spec on purpose: container.sh sets it at each start.
     if node.platform().has_containers() {
@@ -83,20 +83,6 @@ pub fn hidden_settings(running: &ServerConfig) -> Option<Change> {
         NodeKind::Memcached => reason.to_owned(),
     };
     Some(Change::unreadable(Subject::AllSettings, reason))
-}
-
-/// `keep_unreplicated_data` in crashes.sh names the directory in the title of the process, which `drift` can read without
-/// access to the host. So the usual fix for that setting acknowledges it.
-fn explain_set_aside_data(changes: &mut [Change], running: &ServerConfig) {
-    let Some(title) = running.text(PROC_TITLE_TEMPLATE) else { return };
-    let Some((_, dir)) = title.split_once(" set-aside=") else { return };
-    for change in changes.iter_mut().filter(|change| change.is_setting(PROC_TITLE_TEMPLATE)) {
-        change.note = Some(format!(
-            "writes may be lost: this server stopped as the primary, and a replica without its last writes replaced it. \
-             Its data was set aside in {}/{dir}: see `cachewright explain rollout#data-that-was-set-aside`",
-            running.text(DIR).unwrap_or_default()
-        ));
-    }
 }
 
 /// Replaces the commands that change the login between sentinels. They only keep the quorum in an order that spans all

@@ -85,7 +85,7 @@ mod tests {
     #[test]
     fn redis_6_0_has_no_default_save_points() {
         let store = "purpose = \"store\"";
-        assert_eq!(check_purpose("6.0", store, ""), ["data-not-saved"]);
+        assert_eq!(check_purpose("6.0", store, "appendonly = false"), ["data-not-saved"]);
         assert_eq!(check_purpose("6.0", store, "save = [\"60 1\"]"), [""; 0]);
         assert_eq!(check_purpose("7.2", store, "save = \"often\""), ["invalid-value"]);
         assert_eq!(check_purpose("6.0", store, "save = \"often\""), ["reinterpreted-value"]);

@@ -9,7 +9,8 @@ rule!("evictable-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, 
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for (keyspace, deployment) in model.keyspaces_with_deployments() {
-        let must_survive = !keyspace.is_cached() && keyspace.spec.ttl.is_none() && !deployment.is_cache();
+        let must_survive =
+            !keyspace.is_cached() && keyspace.spec.ttl.is_none() && !deployment.is_declared_cache();
         if must_survive && let Some(policy) = deployment.find_eviction_policy("allkeys") {
             let title = format!(
                 "`{}` has no `ttl` and is not a cache of other data, but the eviction policy `{}` can delete it",

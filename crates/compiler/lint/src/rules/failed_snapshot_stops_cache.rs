@@ -53,19 +53,13 @@ mod tests {
     use crate::testing::rule_names;
 
     #[test]
-    fn only_the_default_is_reported() {
+    fn only_a_cache_that_asks_for_snapshots_is_reported() {
         let check_config = |config: &str| {
-            let config = format!("[redis.pages.config]\n{config}");
-            rule_names(&Example::failing(super::RULE).spec.replace("[redis.pages.config]", &config))
+            rule_names(&Example::failing(super::RULE).spec.replace("save = [\"3600 1\"]", config))
         };
         assert_eq!(check_config("save = [\"60 1\"]"), ["failed-snapshot-stops-cache"]);
-        assert_eq!(check_config("stop-writes-on-bgsave-error = true"), [""; 0]);
-        assert_eq!(check_config("save = []"), [""; 0]);
-    }
-
-    #[test]
-    fn redis_6_0_saves_nothing_by_default() {
-        let spec = Example::failing(super::RULE).spec.replace("version = \"7.2\"", "version = \"6.0\"");
-        assert_eq!(rule_names(&spec), [""; 0]);
+        assert_eq!(check_config("appendonly = true"), ["failed-snapshot-stops-cache"]);
+        assert_eq!(check_config("save = [\"60 1\"]\nstop-writes-on-bgsave-error = true"), [""; 0]);
+        assert_eq!(check_config(""), [""; 0]);
     }
 }

@@ -10,7 +10,7 @@ rule!("keyspace-without-ttl", group: Keyspaces, level: Warning, enabled: ByDefau
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for keyspace in model.keyspaces.iter().filter(|keyspace| keyspace.spec.ttl.is_none()) {
         let deployment = model.servers().find(|candidate| candidate.name.value == keyspace.deployment.value);
-        if keyspace.is_cached() || deployment.is_none_or(Deployment::is_cache) {
+        if keyspace.is_cached() || deployment.is_none_or(Deployment::is_declared_cache) {
             let title = format!("the entries of `{}` are cached forever", keyspace.name.value);
             let help = if keyspace.is_cached() {
                 "set `ttl` to the longest time that you can accept a stale value, such as `ttl = \"1h\"`"

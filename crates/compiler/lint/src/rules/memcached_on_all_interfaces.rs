@@ -33,13 +33,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 "set `listen` to the IP address that its clients connect to",
             ),
         };
-        diagnostics.push(
-            Diagnostic::new(RULE, span, title)
-                .related(host.address.span, label)
-                .help_for_spec(help)
-                .help_for_files("list the addresses that its clients connect to with `-l`")
-                .owned_by(server.deployment_name()),
-        );
+        let diagnostic = Diagnostic::new(RULE, span, title)
+            .related(host.address.span, label)
+            .help_for_spec(help)
+            .help_for_files("list the addresses that its clients connect to with `-l`")
+            .owned_by(server.deployment_name());
+        diagnostics.push(super::open_memcached::hides(diagnostic, server.deployment.name.span));
     }
 }
 
@@ -48,10 +47,13 @@ mod tests {
     use crate::testing::rule_names;
 
     fn check_on_address(address: &str, config: &str) -> Vec<&'static str> {
-        rule_names(&format!(
+        let mut names = rule_names(&format!(
             "format = 1\nname = \"x\"\n[hosts]\na = {{ address = \"{address}\" }}\n[memcached.m]\n\
-             version = \"1.6\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\n[memcached.m.config]\n{config}\n"
-        ))
+             version = \"1.6\"\nhosts = [\"a\"]\nbuild = {{ tls = true }}\n[memcached.m.config]\n{config}\n\
+             [lints]\nopen-memcached = \"allow\"\n"
+        ));
+        names.retain(|name| *name != "unused-lint-level");
+        names
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level};
 use cachewright_model::access::{Authentication, authentication};
 use cachewright_model::peers::{Link, LinkKind, Route};
 use cachewright_model::{EffectiveConfig, Model, ReadConfig};
@@ -11,12 +11,18 @@ use cachewright_servers::value::BUS_PORT_OFFSET;
 
 use crate::rule;
 
-rule!("open-cluster-bus", group: Security, level: Warning, enabled: ByDefault, needs: Links & Hosts);
+rule!("open-cluster-bus", group: Security, level: Error, enabled: ByDefault, needs: Links & Hosts);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
+    // We refuse to render an open bus. For servers that someone else sets up, we cannot see the firewall.
+    let is_ours = model.knowledge.known.has(Fact::Rendered);
+    let level = if is_ours { Level::Error } else { Level::Warning };
     // The first open link and the bus ports of each cluster.
     let mut clusters = BTreeMap::new();
-    for link in model.links_where(|kind| matches!(kind, LinkKind::Cluster)).into_iter().filter(is_open) {
+    let links = model.links_where(|kind| matches!(kind, LinkKind::Cluster));
+    // With a TLS port, `plaintext-links` has the same warning.
+    let has_no_tls = |link: &Link<'_>| link.server.config.number(TLS_PORT).is_none_or(|port| port == 0);
+    for link in links.into_iter().filter(|link| is_open(link) && (is_ours || has_no_tls(link))) {
         let (_, ports) = clusters.entry(link.server.owner()).or_insert((link, BTreeSet::new()));
         ports.insert(bus_port(link.server.config));
     }
@@ -31,21 +37,19 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             format!("any host can join the cluster `{}` without a password", link.server.declaration().value);
         let diagnostic = Diagnostic::new(RULE, link.span, title)
             .help(close)
-            .help("or declare a `tls` table: nodes then need a certificate")
+            .help("or declare a `tls` table, without `cluster-bus = false`: nodes then need a certificate")
             .note(
                 "the bus has no login. A host that joins can take all slots, and the nodes then log in to it",
             );
-        diagnostics.push(Diagnostic { owner, ..diagnostic });
+        diagnostics.push(Diagnostic { level, owner, ..diagnostic });
     }
 }
 
 fn is_open(link: &Link<'_>) -> bool {
     let server = link.server.config;
-    // With a TLS port, `plaintext-links` reports it, and in protected mode `contradictory-settings`. Turning that mode off
-    // confirms a firewall.
+    // In protected mode, `contradictory-settings` reports it. Turning that mode off confirms a firewall.
     link.route == Route::BetweenMachines
         && server.bool_equals(TLS_CLUSTER, false)
-        && server.number(TLS_PORT).is_none_or(|port| port == 0)
         && !server.bool_equals(CLUSTER_BUS_PORT_PROTECTED_MODE, true)
         && server.span(CLUSTER_BUS_PORT_PROTECTED_MODE).is_none()
         && matches!(authentication(server.deployment, server.node), Authentication::Required(_))

@@ -1,7 +1,7 @@
 //! Detects relative paths in `include`, `loadmodule` and (before 7.0) `logfile`, which resolve against an unexpected
 //! directory, and plain files that leave their data directory to whoever starts the server.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, SettingValue};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{DIR, INCLUDE, LOADMODULE, LOGFILE};
@@ -51,12 +51,13 @@ fn check_data_dir(model: &Model, servers: &Deployment) -> Option<Diagnostic> {
         writes_files && !is_absolute && !model.host(server.node.host).is_loopback()
     })?;
     let title = format!("{servers} saves its data in the directory where it is started");
-    Some(
-        Diagnostic::new(RULE, server.span(DIR).unwrap_or(servers.name.span), title)
-            .help(format!("set `data-dir = \"/var/lib/{}\"`, or wherever its data is now", servers.target.engine))
-            .note("Debian's unit starts it in a read-only `/`: it refuses all writes once a snapshot has failed")
-            .owned_by(servers.owner()),
-    )
+    let diagnostic = Diagnostic::new(RULE, server.span(DIR).unwrap_or(servers.name.span), title)
+        .help(format!("set `data-dir = \"/var/lib/{}\"`, or wherever its data is now", servers.target.engine))
+        .note("Debian's unit starts it in a read-only `/`: it refuses all writes once a snapshot has failed")
+        .owned_by(servers.owner());
+    // A relative path is at least a choice.
+    let level = if server.setting(DIR).is_some() { Level::Warning } else { Level::Error };
+    Some(Diagnostic { level, ..diagnostic })
 }
 
 /// The span of the directive `name`, if it has a relative path.

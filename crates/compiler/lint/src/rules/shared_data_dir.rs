@@ -365,7 +365,7 @@ mod tests {
 
     #[test]
     fn files_with_different_names_do_not_clash_in_a_directory_that_is_declared_as_shared() {
-        let shared = format!("{DATA_DIR}\ndata-dir-shared = true");
+        let shared = format!("{DATA_DIR}\ndata-dir-shared = true\nconfig.save = [\"60 1\"]");
         let name = "\nconfig.dbfilename = \"s.rdb\"";
         let named = format!("{shared}{name}");
         assert_eq!(two_deployments(ONE_HOST, &named, &shared), NONE);

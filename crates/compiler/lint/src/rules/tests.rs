@@ -5,7 +5,7 @@ use cachewright_compile::example::compile_example;
 use cachewright_diagnostic::{Diagnostics, Rule};
 
 use crate::Check;
-use crate::example::Example;
+use crate::example::{Example, ignore_omissions};
 use crate::testing::{check_memcached, check_standalone};
 
 /// The rules whose example is a spec. `cachewright-scan` runs those about existing servers.
@@ -14,7 +14,9 @@ fn spec_rules() -> impl Iterator<Item = &'static Rule> {
 }
 
 fn compile(example: &Example) -> Compiled {
-    compile_example(&example.spec, &example.files())
+    let mut compiled = compile_example(&example.spec, &example.files());
+    ignore_omissions(&mut compiled.diagnostics, Some(example.rule));
+    compiled
 }
 
 fn reported(example: &Example) -> Vec<(String, String)> {

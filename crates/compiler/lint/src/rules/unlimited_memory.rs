@@ -19,7 +19,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     for deployment in model.servers() {
         let unlimited = matching_nodes(deployment, |server| lacks_required_limit(deployment, server));
-        diagnostics.extend(diagnostic(deployment, &unlimited));
+        let found = diagnostic(deployment, &unlimited);
+        diagnostics
+            .extend(found.map(|found| super::unstated_memory_limit::hides(found, deployment.name.span)));
     }
 }
 

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
 use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::runtime::{Runtime, Storage};
-use cachewright_model::spec::Purpose;
 use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
 use cachewright_servers::names::{APPENDONLY, CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY, SAVE};
 
@@ -17,8 +16,7 @@ rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, 
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
-        let cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
-        if !cache && deployment.has_replicas() {
+        if !deployment.is_cache() && deployment.has_replicas() {
             check_deployment(deployment, diagnostics);
         }
     }

@@ -9,6 +9,7 @@ use cachewright_model::users::{AclSelector, Permissions};
 use cachewright_model::{ClientNeed, Deployment, Model, ReadConfig, StatusKey, User};
 use cachewright_servers::catalog::Modules;
 use cachewright_servers::names::CLUSTER_ENABLED;
+use cachewright_servers::names::TLS_AUTH_CLIENTS_USER;
 use cachewright_servers::text::acl::AclRule;
 
 use super::overridden_acl_rule::cancelling_rule;
@@ -70,7 +71,13 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
             .help("remove `reset`, which has no use in a file, or write `on` after it"),
         );
     }
-    if !permissions.nopass && !permissions.has_password && user.passwords.is_empty() {
+    let takes_certificates = || {
+        deployment
+            .configs()
+            .any(|server| server.enum_value(TLS_AUTH_CLIENTS_USER).is_some_and(|field| field != "off"))
+    };
+    if !permissions.nopass && !permissions.has_password && user.passwords.is_empty() && !takes_certificates()
+    {
         return Some(
             Diagnostic::new(RULE, user.name.span, format!("`{name}` cannot log in: it has no password"))
                 .help_for_spec("add `password.env = \"…\"`, or `enabled = false` to keep it for later")

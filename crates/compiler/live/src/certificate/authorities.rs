@@ -15,8 +15,8 @@ use super::leaf::{OriginalSignature, normalize};
 use super::openssl::{OTHER_CONSTRAINTS, check_chain, is_self_signed, may_issue, only_constrains_hosts};
 use super::pem::{read_certificates, write_certificates};
 use super::{
-    Certificate, CertificateProblem, UNSUPPORTED_ALGORITHM, Usage, check_dates, has_unsupported_rsa_size,
-    parse,
+    Certificate, CertificateProblem, Issuer, UNSUPPORTED_ALGORITHM, Usage, check_dates,
+    has_unsupported_rsa_size, is_overdue, parse,
 };
 use crate::crypto_provider;
 
@@ -127,6 +127,29 @@ impl Authorities {
 
     pub(super) fn intermediates(&self) -> impl Iterator<Item = &CertificateDer<'static>> {
         self.0.iter().filter(|authority| !authority.is_self_signed).map(|authority| &authority.der)
+    }
+
+    /// The first authority to expire that is overdue, and that no other one replaces in the chain of a server's certificate.
+    /// During a change of the authority, a CA file has an old one that nothing depends on any more.
+    pub(super) fn overdue_issuer(&self, certificate: &Certificate, now: OffsetDateTime) -> Option<Issuer> {
+        let candidates = self.0.iter().map(|authority| &authority.der).chain(&certificate.intermediates);
+        let mut overdue: Vec<_> = candidates.filter_map(|der| Some((der, parse(der)?))).collect();
+        overdue.retain(|(der, parsed)| is_overdue(parsed, now) && **der != certificate.leaf);
+        overdue.sort_by_key(|(_, parsed)| parsed.validity().not_after);
+
+        let mut others = self.clone();
+        let mut rest = certificate.clone();
+        for (der, parsed) in overdue {
+            others.0.retain(|authority| authority.der != *der);
+            rest.intermediates.retain(|intermediate| intermediate != der);
+            if others.verify(&rest, Usage::Server, now).is_err() {
+                // Otherwise the chain is broken for another reason.
+                self.verify(certificate, Usage::Server, now).ok()?;
+                let valid_until = parsed.validity().not_after.to_datetime();
+                return Some(Issuer { subject: parsed.subject().to_string(), valid_until });
+            }
+        }
+        None
     }
 
     /// Fails if a server with these authorities is known to refuse a certificate. Servers do not check each other's names.

@@ -72,6 +72,21 @@ pub enum CertificateProblem {
 pub struct Certificate {
     leaf: CertificateDer<'static>,
     intermediates: Vec<CertificateDer<'static>>,
+    /// Only known for a certificate that a server has shown, and that we have verified.
+    overdue_issuer: Option<Issuer>,
+}
+
+/// An authority that a certificate cannot be verified without.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Issuer {
+    pub subject: String,
+    pub valid_until: OffsetDateTime,
+}
+
+fn is_overdue(certificate: &X509Certificate<'_>, now: OffsetDateTime) -> bool {
+    let start = certificate.validity().not_before.to_datetime();
+    let end = certificate.validity().not_after.to_datetime();
+    end - now < EXPIRY_NOTICE.min((end - start) / LIFETIME_PARTS)
 }
 
 impl Certificate {
@@ -87,7 +102,7 @@ impl Certificate {
 
     pub(crate) fn from_chain(chain: &[CertificateDer<'static>]) -> Option<Self> {
         let (leaf, intermediates) = chain.split_first()?;
-        Some(Certificate { leaf: leaf.clone(), intermediates: intermediates.to_vec() })
+        Some(Certificate { leaf: leaf.clone(), intermediates: intermediates.to_vec(), overdue_issuer: None })
     }
 
     pub fn to_pem(&self) -> String {
@@ -108,6 +123,11 @@ impl Certificate {
         Some(parse(&self.leaf)?.issuer().to_string())
     }
 
+    /// The first common name of its subject, which is the user that a server logs it in as.
+    pub fn common_name(&self) -> Option<String> {
+        Some(parse(&self.leaf)?.subject().iter_common_name().next()?.as_str().ok()?.to_owned())
+    }
+
     /// When the certificate expires. `None` if it cannot be parsed.
     pub fn valid_until(&self) -> Option<OffsetDateTime> {
         Some(parse(&self.leaf)?.validity().not_after.to_datetime())
@@ -115,10 +135,17 @@ impl Certificate {
 
     /// Whether it has expired, or is so near its end that it should have been renewed.
     pub fn is_overdue(&self, now: OffsetDateTime) -> bool {
-        let Some(leaf) = parse(&self.leaf) else { return false };
-        let start = leaf.validity().not_before.to_datetime();
-        let end = leaf.validity().not_after.to_datetime();
-        end - now < EXPIRY_NOTICE.min((end - start) / LIFETIME_PARTS)
+        parse(&self.leaf).is_some_and(|leaf| is_overdue(&leaf, now))
+    }
+
+    /// The authority in its chain that should have been renewed. Connections fail when that one expires.
+    pub fn overdue_issuer(&self) -> Option<&Issuer> {
+        self.overdue_issuer.as_ref()
+    }
+
+    /// Looks for the [`Self::overdue_issuer`] among the intermediates and the authorities that have verified it.
+    pub(crate) fn with_overdue_issuer(self, authorities: &Authorities, now: OffsetDateTime) -> Self {
+        Certificate { overdue_issuer: authorities.overdue_issuer(&self, now), ..self }
     }
 
     /// Whether it is for this host name or IP address.

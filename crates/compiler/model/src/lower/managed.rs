@@ -189,7 +189,7 @@ pub(super) fn lower(
         deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing);
     let turns_failover_off = survives_nothing && platform.has(Property::Failover);
     let has_failover = deployment.in_cluster() || (replicas > 0 && !turns_failover_off);
-    let keeps_nothing = deployment.is_cache() || translation.config.saves_snapshots() == Some(false);
+    let keeps_nothing = deployment.is_declared_cache() || translation.config.saves_snapshots() == Some(false);
     // Unless the spec says otherwise, snapshots are kept for one day, or not at all.
     let default_days = i64::from(!keeps_nothing);
     let declared_days = deployment.spec.snapshot_days();

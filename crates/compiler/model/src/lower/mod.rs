@@ -7,6 +7,7 @@
 mod artifacts;
 mod backup;
 mod cache;
+mod certificate_login;
 mod cluster;
 mod config;
 mod defaults;

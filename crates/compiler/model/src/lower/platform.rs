@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 
-use super::redis::login;
+use super::redis::replication_login;
 use crate::placement::MAX_SHARDS;
 use crate::spec::{
     ByteSize, ContainerSpec, DataDir, DeploymentSpec, HostEntry, HostSpec, NameMap, PinRole, PinSpec,
@@ -213,9 +213,9 @@ impl Expander<'_> {
         record.tls = has_tls.value.then(|| Spanned::new(TlsSpec::default(), has_tls.span));
         // Without users, a replication login for the default user is also the password of the clients, who still need it.
         let has_users = !record.users.is_empty();
-        record
-            .replication
-            .take_if(|table| has_users || login(table).is_none_or(|login| !login.is_default_user()));
+        record.replication.take_if(|table| {
+            has_users || replication_login(table).is_none_or(|login| !login.is_default_user())
+        });
         record.build = None;
         if let Some(endpoint) = managed.and_then(|managed| managed.endpoint.as_ref())
             && let Some(host) = self.hosts.get_mut(first_host)

@@ -14,14 +14,16 @@ use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, APPENDONLY};
 use cachewright_servers::value::Value;
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
+use super::derived::{Persistence, Written};
 use super::nodes::{BareNode, bare_nodes, declared_data_dir, report_no_hosts, report_undefined_nodes};
 use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
-use super::{Lowering, backup, derived, managed, modules, replica_of, sentinel_example};
+use super::{Lowering, backup, certificate_login, derived, managed, modules, replica_of, sentinel_example};
 use crate::settings::{SettingValue, Settings};
 use crate::spec::{
-    ConfigTable, CredentialsSpec, DeploymentSpec, HostEntry, ObserverSpec, Platform, Replicas, TopologyKind,
+    ConfigTable, CredentialsSpec, DeploymentSpec, HostEntry, ObserverSpec, Platform, Replicas,
+    ReplicationSpec, TopologyKind,
 };
 use crate::topology::{Deployment, Login, Monitor, Node, NodeKind, Tls, Topology};
 use crate::users::{UserInputs, users};
@@ -112,7 +114,8 @@ fn deployment(
     let layout = layout?;
 
     let tls = tls(spec, topology, &target);
-    let replication = spec.replication.as_ref().and_then(login);
+    let replication = spec.replication.as_ref().and_then(replication_login);
+    let certificate_user = certificate_login::user(lowering, name, spec, tls.as_ref(), &target);
     let observer = spec.observer.as_ref().and_then(observer);
 
     let lacks_tls_table = needs_tls_table(lowering, name, spec, topology, &target);
@@ -120,11 +123,13 @@ fn deployment(
         lowering.diagnostics.extend(derived::check_explicit_tls(&mut explicit, context));
     }
     let sentinel_auth = sentinel_set.and_then(|set| sentinel_login(lowering, set));
+    let persistence = Written { spec, layers: &[&explicit] }.persistence();
     let users = users(
         &UserInputs {
             declared_users: &spec.users,
             keyspaces: &lowering.keyspaces,
             replication: replication.as_ref(),
+            certificate_user: certificate_user.as_ref(),
             sentinel_auth: sentinel_auth.as_ref(),
             observer: observer.as_ref(),
             backup: backup.as_ref(),
@@ -133,8 +138,7 @@ fn deployment(
             platform,
             in_cluster: topology.value == TopologyKind::Cluster,
             is_watched: topology.value == TopologyKind::Sentinel,
-            has_tls: spec.tls.is_some(),
-            has_aof: has_aof(&explicit.settings),
+            has_aof: has_aof(&explicit.settings) || persistence == Persistence::AppendOnlyFile,
             target: &target,
             all_channels_by_default: pubsub_default_is_allchannels(&explicit.settings),
             requirepass: explicit.requirepass().as_ref(),
@@ -147,6 +151,7 @@ fn deployment(
     let mut shared = explicit.clone();
     let mut derived_settings =
         derived::deployment_settings(spec, topology, replication.as_ref(), tls.as_ref());
+    derived_settings.extend(certificate_user.as_ref().map(derived::certificate_logins));
     derived_settings.extend(derived::defaults(&explicit, spec, topology.value));
     derived_settings.extend(modules::loadmodule(name, spec, engine, lowering.diagnostics));
     derived_settings.retain(|setting| !platform.is_managed() || derived::is_managed_setting(setting));
@@ -161,12 +166,15 @@ fn deployment(
         context,
         explicit: &explicit,
         first_user_span: derived::first_user_span(&users),
-        bare_nodes: &layout.bare_nodes,
+        layout: &layout,
     };
     let mut invalid = explicit.invalid_settings.clone();
     let nodes =
         layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut invalid)).collect();
     invalid.extend(lowering.unreadable_keys(name, spec));
+    if spec.replication.is_some() && replication.is_none() && certificate_user.is_none() {
+        invalid.insert("replication".to_owned());
+    }
     check_node_names(lowering, name, spec, &layout);
 
     let mut deployment = Deployment {
@@ -178,6 +186,7 @@ fn deployment(
         spec_partially_parsed: lowering.has_unreadable_layer,
         users,
         replication,
+        certificate_user,
         observer,
         backup,
         tls,
@@ -249,7 +258,12 @@ pub(super) fn has_aof(settings: &Settings) -> bool {
         .is_some_and(|setting| matches!(setting.value, SettingValue::Value(Value::Bool(true))))
 }
 
-/// The credentials that replicas or sentinels authenticate with; `None` if the password is missing.
+/// The credentials that replicas authenticate with; `None` if they have no password.
+pub(super) fn replication_login(table: &Spanned<ReplicationSpec>) -> Option<Login> {
+    Some(Login { user: table.user.clone(), password: table.password.clone()? })
+}
+
+/// The credentials that sentinels authenticate with; `None` if the password is missing.
 pub(super) fn login(credentials: &Spanned<CredentialsSpec>) -> Option<Login> {
     Some(Login { user: credentials.user.clone(), password: credentials.password.clone()? })
 }
@@ -459,6 +473,7 @@ fn lower_monitor(name: &Spanned<String>, spec: &DeploymentSpec) -> Option<Monito
         master_name,
         settings: Settings::default(),
         misread_settings: BTreeSet::new(),
+        uses_certificate: false,
     })
 }
 
@@ -474,7 +489,7 @@ struct NodeContext<'a> {
     explicit: &'a MergedConfig,
     /// The origin of the first ACL user.
     first_user_span: Option<Span>,
-    bare_nodes: &'a [BareNode],
+    layout: &'a NodeLayout,
 }
 
 /// Lowers one node, and adds the names of the invalid settings in its own `config` to `invalid`.
@@ -493,8 +508,9 @@ fn node(
         context,
         explicit,
         first_user_span,
-        bare_nodes,
+        layout,
     } = *node_context;
+    let bare_nodes = &layout.bare_nodes;
     let platform = spec.platform();
 
     let node_spec = spec.nodes.get(&bare.id.0);
@@ -552,10 +568,19 @@ fn node(
                 && (other.host == bare.host || (is_local && lowering.hosts[other.host.0].is_loopback()))
         };
         let has_own_dir = spec.nodes.get(&bare.id.0).is_some_and(|node| node.data_dir.is_some());
-        if platform.has_plain_files() && !has_own_dir && bare_nodes.iter().any(is_neighbor) {
+        let may_share_dir = platform.has_plain_files() && !has_own_dir && bare_nodes.iter().any(is_neighbor);
+        if may_share_dir {
             derived_settings.extend(derived::data_file_names(bare, topology.value));
         }
-        derived::add(lowering, &mut merged, &[&node_explicit, explicit], derived_settings, context);
+        let layers = [&node_explicit, explicit];
+        let written = Written { spec, layers: &layers };
+        derived_settings.extend(written.persistence_settings(name.span, may_share_dir.then_some(&bare.id)));
+        derived_settings.extend(written.partition_settings(
+            &layout.topology,
+            bare_nodes.len(),
+            topology.span,
+        ));
+        derived::add(lowering, &mut merged, &layers, derived_settings, context);
     }
     Node {
         id: bare.id.clone(),

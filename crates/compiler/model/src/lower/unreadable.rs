@@ -11,7 +11,7 @@ use cachewright_diagnostic::{Spanned, closest_match};
 use super::Lowering;
 use crate::spec::decode::intended_key;
 use crate::spec::raw::RawTable;
-use crate::spec::{BackupSpec, DeploymentSpec, SentinelsSpec, Spec, TopologyKind, UserSpec};
+use crate::spec::{BackupSpec, DeploymentSpec, ReplicationSpec, SentinelsSpec, Spec, TopologyKind, UserSpec};
 
 /// The untyped table `[section.name]`, such as `[sentinels.main]`.
 pub(super) fn raw_record<'t>(root: &'t RawTable, section: &str, name: &str) -> Option<&'t RawTable> {
@@ -37,6 +37,17 @@ impl Lowering<'_> {
             || unknown.any(|written| intended_key(written, &keys).is_none_or(|intended| intended == key))
     }
 
+    /// Whether a deployment's `replication` table has a key that could not be read.
+    pub(super) fn has_unreadable_replication(
+        &self,
+        deployment: &Spanned<String>,
+        login: &ReplicationSpec,
+    ) -> bool {
+        let decoded = usize::from(login.user.is_some()) + usize::from(login.password.is_some());
+        let table = self.raw_deployment(deployment).and_then(|table| table.table("replication"));
+        self.has_unreadable_layer || table.is_none_or(|table| table.entries.len() > decoded)
+    }
+
     /// Whether a key may be written for a deployment: in its table, or in a layer that could not be read.
     pub(super) fn may_be_written(&self, deployment: &Spanned<String>, key: &str) -> bool {
         self.has_unreadable_layer || self.has_raw_key(deployment, key)
@@ -58,6 +69,9 @@ impl Lowering<'_> {
         if self.survives_unreadable(deployment, spec) {
             keys.push("survives".to_owned());
         }
+        if spec.purpose.is_none() && self.may_be_written(deployment, "purpose") {
+            keys.push("purpose".to_owned());
+        }
         if self.replicas_unreadable(deployment, spec) {
             keys.push("replicas".to_owned());
         }
@@ -72,7 +86,7 @@ impl Lowering<'_> {
         spec: &DeploymentSpec,
     ) -> Option<&'static str> {
         let replication_unreadable = match &spec.replication {
-            Some(login) => login.password.is_none(),
+            Some(login) => login.password.is_none() && self.has_unreadable_replication(deployment, login),
             // A managed service replicates by itself, so the key was dropped on purpose.
             None if spec.platform().is_managed() => false,
             None => self.may_be_written(deployment, "replication"),

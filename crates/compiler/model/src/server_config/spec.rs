@@ -122,7 +122,7 @@ impl NodeReader<'_> {
                 let args = [host, port, monitor.quorum.value.to_string()];
                 self.add_from_topology(key(MONITOR), &args, monitor.quorum.span);
             }
-            if let Some(login) = &set.auth {
+            if let Some(login) = monitor.login(set) {
                 self.add_secret(
                     key(AUTH_PASS),
                     &login.password.value,

@@ -47,7 +47,8 @@ pub use self::records::{
     AcceptSpec, ArtifactEngine, ArtifactScope, BackupSpec, BaselineSpec, BuildSpec, CredentialsSpec,
     DataType, DeclaredModule, DeploymentSpec, FactsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec,
     ManagedSpec, McpSpec, MemcachedSpec, MonitorSpec, NodeSpec, PinSpec, Platform, ProfileSpec, Purpose,
-    Replicas, Repository, SentinelsSpec, Spec, Strategy, Survives, TlsSpec, TopologyKind, UserSpec,
+    Replicas, ReplicationSpec, Repository, SentinelsSpec, Spec, Strategy, Survives, TlsSpec, TopologyKind,
+    UserSpec,
 };
 pub(crate) use self::records::{
     Allocator, ArtifactSpec, AuthClients, ConfigEntry, ConfigTable, ContainerSpec, KeyspaceSpec, LibraryName,

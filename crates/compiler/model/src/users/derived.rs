@@ -4,7 +4,7 @@
 //! user that `drift` and `analyze` log in as.
 
 use cachewright_servers::catalog::{Engine, Modules, Target, Version};
-use cachewright_servers::names::{REPLICAOF, SLAVEOF};
+use cachewright_servers::names::SLAVEOF;
 use cachewright_servers::text::acl::AclRule;
 
 use super::{UserInputs, existing_commands};
@@ -31,28 +31,6 @@ pub fn replication_rules(engine: Engine, version: Version, in_cluster: bool) -> 
     }
     if engine == Engine::Valkey && version >= Version::new(8, 0, 0) {
         rules.push(allow_command("sync", None));
-    }
-    rules
-}
-
-/// The rules for what container.sh sends: it probes the server, forms a cluster, and does a switchover before a stop.
-pub(super) fn container_rules(inputs: &UserInputs<'_>) -> Vec<AclRule> {
-    let UserInputs { in_cluster, is_watched: is_monitored, has_tls, .. } = *inputs;
-    let mut rules = vec![allow_command("info", None)];
-    rules.extend(["list", "pause"].map(|sub| allow_command("client", Some(sub))));
-    if in_cluster || is_monitored || has_tls {
-        // For `replica-priority`, and to load a renewed certificate. ACL rules cannot name a single setting.
-        rules.push(allow_command("config", Some("set")));
-    }
-    if in_cluster {
-        let subcommands = ["addslots", "forget", "info", "meet", "replicate"];
-        rules.extend(subcommands.map(|sub| allow_command("cluster", Some(sub))));
-        rules.push(allow_command("client", Some("unpause")));
-    } else if is_monitored {
-        rules.push(AclRule::Channel(HELLO_CHANNEL.into()));
-        rules.extend(["failover", "publish", REPLICAOF, "subscribe"].map(|name| allow_command(name, None)));
-        rules.extend(["get", "rewrite"].map(|sub| allow_command("config", Some(sub))));
-        rules.extend([allow_command("pubsub", Some("numsub")), allow_command("client", Some("kill"))]);
     }
     rules
 }

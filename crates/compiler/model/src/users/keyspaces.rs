@@ -181,6 +181,10 @@ pub(super) fn rules(
                 names.iter().map(|name| Spanned::new(AclRule::Category { allow, name: name.clone() }, span)),
             );
         }
+        for (name, sub) in existing_commands(&library.denied_commands, target) {
+            let rule = AclRule::Command { allow: false, name: name.to_owned(), sub: sub.map(str::to_owned) };
+            categories.push(Spanned::new(rule, span));
+        }
         if library.is_general() {
             needs.extend(ClientNeed::EVERYWHERE.map(|need| (need, span)));
         }

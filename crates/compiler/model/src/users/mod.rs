@@ -13,6 +13,7 @@ mod accounts;
 mod derived;
 mod dialect;
 mod difference;
+mod isolation;
 mod keyspaces;
 mod permissions;
 mod problem;
@@ -55,6 +56,8 @@ pub struct UserInputs<'a> {
     pub keyspaces: &'a [Keyspace],
     /// The user that replicas log in as.
     pub replication: Option<&'a Login>,
+    /// The user that replicas log in as with their certificate.
+    pub certificate_user: Option<&'a Spanned<String>>,
     /// The user that the sentinels log in as.
     pub sentinel_auth: Option<&'a Login>,
     /// The user that the `drift` command logs in as.
@@ -70,7 +73,6 @@ pub struct UserInputs<'a> {
     /// Whether sentinels monitor the servers.
     pub is_watched: bool,
     pub has_aof: bool,
-    pub has_tls: bool,
     pub target: &'a Target,
     /// The value of `acl-pubsub-default`: true for `allchannels`, `None` if it is not set.
     pub all_channels_by_default: Option<bool>,
@@ -95,6 +97,7 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
         let derived_namesake = derived.iter().find(|derived| derived.name.value == name.value);
         users.push(declared_user(name, spec, derived_namesake, inputs, &mut user_diagnostics));
     }
+    isolation::hide_key_names(&mut users, inputs);
     users.extend(derived.into_iter().filter(|derived| !inputs.declared_users.declares(&derived.name.value)));
 
     // Once there is any user, `default` must be listed too. It has no place in the spec, so it borrows the span of
@@ -238,7 +241,7 @@ pub(crate) fn sentinel_users(
     // The proxies of all deployments share one user, which has the password of each.
     let proxies =
         proxies.iter().map(|login| (Some(login), Derivation::Proxy, derived::sentinel_proxy_rules()));
-    let mut users = users_of_logins(logins.into_iter().chain(proxies), diagnostics);
+    let mut users = users_of_logins(None, logins.into_iter().chain(proxies), diagnostics);
     let Some(span) = users.first().map(|user| user.name.span) else { return users };
     let mut default = builtin_default_user(target, requirepass, span);
     if admin.is_some() {
@@ -301,12 +304,16 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
     let version = target.versions.first;
     let mut replication = replication_rules(engine, version, inputs.in_cluster);
     if inputs.platform.has_containers() {
-        replication.extend(derived::container_rules(inputs));
+        // The scripts of a container also ask its peers for their names and the state of their disks.
+        replication.push(derived::allow_command("info", None));
     }
     let backup = inputs.backup.and_then(|backup| {
         let user = Some(Spanned::new(BACKUP_USER.to_owned(), backup.span));
         Some(Login { user, password: backup.user_password.clone()? })
     });
+    let by_certificate = inputs
+        .certificate_user
+        .and_then(|name| derived_user(name, None, Derivation::Replication, replication.clone(), diagnostics));
     let logins = [
         (inputs.replication, Derivation::Replication, replication),
         (inputs.sentinel_auth, Derivation::SentinelAuth, sentinel_rules(engine, version)),
@@ -314,19 +321,19 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
         (backup.as_ref(), Derivation::Backup, derived::backup_rules(inputs)),
         (inputs.proxy, Derivation::Proxy, derived::proxy_rules(version)),
     ];
-    users_of_logins(logins, diagnostics)
+    users_of_logins(by_certificate, logins, diagnostics)
 }
 
-/// A user for each login, with the rules beside it. Logins with the same name are merged into one user.
+/// A user for each login, with the rules beside it, after `first`. Logins with the same name are merged into one user.
 fn users_of_logins<'l>(
+    first: Option<User>,
     logins: impl IntoIterator<Item = (Option<&'l Login>, Derivation, Vec<AclRule>)>,
     diagnostics: &mut Diagnostics,
 ) -> Vec<User> {
-    let mut users: Vec<User> = Vec::new();
+    let mut users = Vec::from_iter(first);
     for (login, derivation, rules) in logins {
-        let Some(user) = login.and_then(|login| derived_user(login, derivation, rules, diagnostics)) else {
-            continue;
-        };
+        let Some(Login { user: Some(name), password }) = login else { continue };
+        let Some(user) = derived_user(name, Some(password), derivation, rules, diagnostics) else { continue };
         match users.iter_mut().find(|other| other.name.value == user.name.value) {
             Some(other) => merge(other, &user),
             None => users.push(user),
@@ -338,12 +345,12 @@ fn users_of_logins<'l>(
 /// The user of a login, with derived permissions. Returns `None` for the default user, whose permissions are never
 /// derived.
 fn derived_user(
-    login: &Login,
+    name: &Spanned<String>,
+    password: Option<&Spanned<SecretRef>>,
     derivation: Derivation,
     rules: Vec<AclRule>,
     diagnostics: &mut Diagnostics,
 ) -> Option<User> {
-    let name = login.user.as_ref()?;
     if name.value == DEFAULT_USER {
         if derivation == Derivation::Observer {
             let title = "the observer cannot be the default user";
@@ -358,7 +365,7 @@ fn derived_user(
         return None;
     }
     let rules = std::iter::once(AclRule::On).chain(rules).map(|rule| Spanned::new(rule, name.span)).collect();
-    Some(User::new(name.clone(), vec![plain_password(&login.password)], rules, Some(derivation)))
+    Some(User::new(name.clone(), Vec::from_iter(password.map(plain_password)), rules, Some(derivation)))
 }
 
 /// Adds the passwords and permissions of a user to another one with the same name, except the first rule (`on`).

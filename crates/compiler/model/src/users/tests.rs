@@ -39,13 +39,13 @@ fn lower(
     });
     let sentinel = if extra_keys.contains("# sentinel too") { login.clone() } else { None };
     let inputs = UserInputs {
-        has_tls: false,
         is_watched: false,
         platform: crate::spec::Platform::default(),
         samples_keys: false,
         keyspaces: &[],
         declared_users: &record.users,
         replication: login.as_ref(),
+        certificate_user: None,
         sentinel_auth: sentinel.as_ref(),
         target: &target,
         observer: observer.as_ref(),

@@ -245,6 +245,11 @@ fn login(deployment: &Deployment) -> Option<Diagnostic> {
     if deployment.users.iter().any(|user| !user.rules_valid) {
         return None;
     }
+    if deployment.has_peers() {
+        let title =
+            format!("the containers of `{}` have no user with which to change roles", deployment.name.value);
+        return Some(unsupported(deployment.name.span, title, crate::check::ADD_ADMIN));
+    }
     let title = format!(
         "the container health checks of `{}` have no user that may run `INFO`",
         deployment.name.value

@@ -5,7 +5,8 @@ use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, Node, ReadConfig, Setting, Topology};
 use cachewright_render::start_script::{Variables, assignments, list};
 use cachewright_render::{
-    FileLocation, InstallPolicy, Renderer, WORLD_READABLE_MODE, client_binary, meet_address, scripts,
+    FileLocation, InstallPolicy, Renderer, WORLD_READABLE_MODE, client_binary, handover, meet_address,
+    scripts,
 };
 use cachewright_servers::names::{CLUSTER_CONFIG_FILE, DIR, REQUIREPASS};
 
@@ -49,7 +50,7 @@ pub(super) fn login<'m>(
     node: &'m Node,
 ) -> (Option<&'m str>, Option<&'m SecretRef>) {
     // Without users, each node may have a password of its own.
-    if deployment.replication.is_none() && deployment.users.is_empty() {
+    if deployment.users.is_empty() {
         return (None, deployment.setting(node, REQUIREPASS).and_then(Setting::secret));
     }
     deployment.container_login().unwrap_or_default()
@@ -73,6 +74,9 @@ fn server_variables(
     let (user, password) = login(deployment, node);
     let mut variables =
         vec![("login", user.unwrap_or_default().to_owned()), ("login_secret", source(password))];
+    if deployment.has_peers() {
+        variables.extend(handover::peer_logins(model, deployment));
+    }
     match &deployment.topology {
         Topology::Standalone | Topology::Replicated { .. } | Topology::Sentinel { .. } => {}
         Topology::Cluster { shards } => {

@@ -162,7 +162,7 @@ fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'
         has_data_tiering: super::has_data_tiering(deployment),
         is_encrypted: deployment.is_encrypted_at_rest() || deployment.kms_key().is_some(),
         kms_key: deployment.kms_key(),
-        is_replaceable: deployment.is_cache(),
+        is_replaceable: deployment.is_declared_cache(),
         auth_token: deployment
             .shared_settings
             .get(REQUIREPASS)

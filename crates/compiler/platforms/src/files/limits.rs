@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, builtin};
 use cachewright_model::{Deployment, Origin, Setting};
-use cachewright_servers::names::{ACLFILE, MYID, USER};
+use cachewright_servers::names::{ACLFILE, MYID, REPLICAOF, USER};
 
-use crate::check::unsupported;
+use crate::bootstrap_script;
+use crate::check::{ADD_ADMIN, unsupported};
 
 pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     let mut found = Vec::new();
@@ -29,7 +30,7 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
             found.push(unsupported(span, title, help).related(user.name.span, "a user of the spec"));
         }
     }
-    found.extend(missing_cluster_admin(deployment));
+    found.extend(missing_admin(deployment));
     let mut ids = BTreeSet::new();
     for id in sentinel_ids(deployment) {
         if !ids.insert(id.first_arg())
@@ -46,17 +47,20 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     found
 }
 
-/// Reports a cluster that bootstrap.sh could not form, whichever user it logs in as.
-fn missing_cluster_admin(deployment: &Deployment) -> Option<Diagnostic> {
-    let mut users = deployment.users.iter().map(|user| deployment.permissions(user));
-    let can_form = deployment.users.is_empty()
-        || users.any(|user| user.enabled && user.root.allows("cluster", Some("meet")));
-    if !deployment.in_cluster() || can_form {
+/// Reports a deployment that bootstrap.sh could not form, whichever user it logs in as.
+fn missing_admin(deployment: &Deployment) -> Option<Diagnostic> {
+    if !bootstrap_script::is_needed(deployment) {
         return None;
     }
-    let title = format!("no user of `{}` may form the cluster", deployment.name.value);
-    let help =
-        "add `users.admin = { password.env = \"ADMIN_PASSWORD\", rules = \"~* +@all\" }`, for bootstrap.sh";
+    let (what, command, subcommand) =
+        if deployment.in_cluster() { ("cluster", "cluster", Some("meet")) } else { ("set", REPLICAOF, None) };
+    let mut users = deployment.users.iter().map(|user| deployment.permissions(user));
+    if deployment.users.is_empty() || users.any(|user| user.enabled && user.root.allows(command, subcommand))
+    {
+        return None;
+    }
+    let title = format!("no user of `{}` may form the {what}", deployment.name.value);
+    let help = format!("{ADD_ADMIN}, for bootstrap.sh");
     Some(Diagnostic::new(builtin::MISSING_KEY, deployment.name.span, title).help(help))
 }
 

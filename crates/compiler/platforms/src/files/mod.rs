@@ -1,5 +1,5 @@
-//! Plain files: only what the servers themselves read, and the script that forms a cluster. The user's own tools install and
-//! start them. `cachewright-render` writes the configuration, with its users.
+//! Plain files: only what the servers themselves read, and the scripts that give them their roles. The user's own tools
+//! install and start them. `cachewright-render` writes the configuration, with its users.
 
 mod limits;
 mod next_step;
@@ -7,13 +7,18 @@ mod next_step;
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Deployment, Model};
-use cachewright_render::{Artifact, Renderer, Template};
+use cachewright_render::{Artifact, FileLocation, Renderer, Template, scripts};
 
 pub(crate) use self::limits::check_other_platform;
 use crate::backend::{Backend, RenderedDir, row};
-use crate::cluster_script;
+use crate::bootstrap_script;
 
 pub(crate) struct PlainFiles;
+
+/// Whether its servers save their roles in their configuration file, so that keep-roles.sh must install the next one.
+fn saves_roles_in_file(deployment: &Deployment) -> bool {
+    !deployment.in_cluster() && (deployment.has_peers() || deployment.replica_of.is_some())
+}
 
 impl Backend for PlainFiles {
     fn platform(&self) -> Platform {
@@ -21,12 +26,16 @@ impl Backend for PlainFiles {
     }
 
     fn templates(&self) -> &'static [Template] {
-        &[cluster_script::TEMPLATE]
+        &[bootstrap_script::TEMPLATE]
     }
 
     fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
         for deployment in deployments {
-            cluster_script::emit(renderer, deployment);
+            bootstrap_script::emit(renderer, deployment);
+        }
+        if deployments.iter().any(|deployment| saves_roles_in_file(deployment)) {
+            let location = FileLocation { dir: scripts::DIR, node: None, file: "" };
+            renderer.add_scripts(location, [scripts::KEEP_ROLES, scripts::SENTINEL_STATE]);
         }
     }
 

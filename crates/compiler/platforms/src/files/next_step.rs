@@ -7,28 +7,24 @@ use std::path::Path;
 use cachewright_model::spec::{SecretRef, command_line};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, NodeKind, Setting};
-use cachewright_render::{Artifact, NodeLayout, text_setting};
+use cachewright_render::{Artifact, NodeLayout, scripts, text_setting};
 use cachewright_servers::names::{DIR, REQUIREPASS};
 use cachewright_servers::text::shell::printable_word;
 
 use crate::backend::{RenderedDir, nodes};
-use crate::cluster_script;
+use crate::bootstrap_script;
 
 /// Nobody starts more servers than this by hand, so each deployment then shows only its first.
 const MAX_LISTED_NODES: usize = 12;
 
 pub(super) fn text(output: &RenderedDir<'_>, deployments: &[&Deployment]) -> String {
     let mut text = how_to_start(output, deployments);
-    if deployments.iter().any(|deployment| deployment.is_sentinel()) {
-        text += "Start the sentinels only when the primary runs, or they promote an empty server. They assign the roles, which\n\
-                 takes 10 to 20 seconds. Install sentinel.conf only once: see `cachewright explain files`.\n";
-    }
-    for set in
-        deployments.iter().filter(|deployment| deployment.is_server() && deployment.has_roles_in_files())
-    {
+    if deployments.iter().any(|deployment| super::saves_roles_in_file(deployment)) {
+        let script = shell_path(output, &format!("{}/{}", scripts::DIR, scripts::KEEP_ROLES.file_name()));
         let _ = writeln!(
             text,
-            "The files of {set} have its first roles. After a failover, installing them loses writes: first run `drift`."
+            "Servers save their roles in their files, so install each file with `{script} RENDERED INSTALLED`:\n\
+             see `cachewright explain files`."
         );
     }
     text
@@ -39,7 +35,7 @@ fn how_to_start(output: &RenderedDir<'_>, deployments: &[&Deployment]) -> String
     if !missing.is_empty() {
         return format!(
             "next: the servers do not start without these secrets: {}\n\
-             Render with `--with-secrets` into a directory that git ignores, or let your own tool fill them in:\n\
+             Render with `--with-secrets`, or let your own tool fill them in:\n\
              see `cachewright explain files`.\n",
             Vec::from_iter(missing).join(", ")
         );
@@ -58,8 +54,8 @@ fn how_to_start(output: &RenderedDir<'_>, deployments: &[&Deployment]) -> String
     lines.extend(
         nodes.iter().filter_map(|node| start_command(output, node)).map(|command| format!("  {command}")),
     );
-    for cluster in deployments.iter().filter(|deployment| deployment.in_cluster()) {
-        lines.push(format!("  {}", bootstrap_command(output, cluster)));
+    for deployment in deployments.iter().filter(|deployment| bootstrap_script::is_needed(deployment)) {
+        lines.push(format!("  {}", bootstrap_command(output, deployment)));
     }
     lines.join("\n") + "\n"
 }
@@ -98,16 +94,17 @@ fn has_special_characters(file: &Artifact) -> bool {
     file.bytes.iter().any(|byte| b" \t*?[".contains(byte))
 }
 
-fn bootstrap_command(output: &RenderedDir<'_>, cluster: &Deployment) -> String {
-    let mut command = shell_path(output, &format!("{}/{}", cluster.dir_name(), cluster_script::FILE_NAME));
-    let mut password = cluster.shared_settings.get(REQUIREPASS).and_then(Setting::secret);
-    if let Some(admin) = cluster.admin() {
+fn bootstrap_command(output: &RenderedDir<'_>, deployment: &Deployment) -> String {
+    let mut command =
+        shell_path(output, &format!("{}/{}", deployment.dir_name(), bootstrap_script::FILE_NAME));
+    let mut password = deployment.shared_settings.get(REQUIREPASS).and_then(Setting::secret);
+    if let Some(admin) = deployment.admin() {
         password = admin.plain_password();
         if admin.name.value != DEFAULT_USER {
             command.extend([" --user ", &printable_word(&admin.name)]);
         }
     }
-    if let Some(tls) = cluster.spec.tls.as_ref().filter(|tls| !tls.has_plain_port()) {
+    if let Some(tls) = deployment.spec.tls.as_ref().filter(|tls| !tls.has_plain_port()) {
         for (option, path) in
             [("--cacert", &tls.ca_cert_file), ("--cert", &tls.cert_file), ("--key", &tls.key_file)]
         {

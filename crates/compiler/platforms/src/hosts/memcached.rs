@@ -4,7 +4,7 @@ use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{AnyNode, Deployment, Node};
 use cachewright_render::memcached::arguments;
 use cachewright_render::{
-    FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, WORLD_READABLE_MODE,
+    FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, WORLD_READABLE_MODE, scripts,
 };
 use cachewright_servers::names::USER;
 use cachewright_servers::text::memcached_conf::write_line;
@@ -40,6 +40,8 @@ pub(super) fn add(renderer: &mut Renderer<'_>, deployment: &Deployment, node: &N
             Err(error) => renderer.add_error(location, error),
         }
     }
+    let location = FileLocation { dir: &deployment.name, node: Some(&node.id), file: &unit };
+    renderer.add_scripts(location, scripts::of_node(renderer.model, &AnyNode::new(deployment, node)));
 }
 
 fn render_conf(

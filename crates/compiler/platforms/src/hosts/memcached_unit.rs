@@ -1,10 +1,15 @@
 //! systemd units of memcached.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{AnyNode, Deployment, Node, Service};
+use cachewright_model::peers::Address;
+use cachewright_model::{AnyNode, Deployment, Model, Node, Service, is_wildcard};
 use cachewright_render::memcached::option_value;
-use cachewright_render::{RenderErrorKind, Renderer, UnitDirs, node_dirs, normalize, start_stamp};
-use cachewright_servers::names::{CONN_LIMIT, DAEMON, LOCK_MEMORY, MEMORY_FILE, PIDFILE, USER};
+use cachewright_render::{
+    NodeLayout, RenderErrorKind, Renderer, UnitDirs, node_dirs, normalize, scripts, start_stamp,
+};
+use cachewright_servers::names::{
+    AUTH_FILE, CONN_LIMIT, DAEMON, LOCK_MEMORY, MEMORY_FILE, PIDFILE, SSL_CHAIN_CERT, SSL_KEY, USER,
+};
 use cachewright_servers::text::systemd::{escape_value, quote_exec};
 use serde::Serialize;
 
@@ -32,6 +37,8 @@ struct MemcachedUnit<'a> {
     group: Option<&'a str>,
     /// `ExecStart=`.
     start: &'a str,
+    /// `ExecReload=`.
+    reload: Option<String>,
     /// `LimitNOFILE=`.
     files: u64,
     lock_memory: bool,
@@ -76,6 +83,7 @@ pub(super) fn render_unit(
         user: &deployment.service.user,
         group: deployment.service.group.as_deref(),
         start: &start,
+        reload: reload_command(model, &any_node)?,
         files: connections.max(Service::MIN_OPEN_FILES),
         lock_memory: node.overrides.get(LOCK_MEMORY).is_some(),
         memory_file: option_value(node, MEMORY_FILE).map(comment_text),
@@ -88,6 +96,27 @@ pub(super) fn render_unit(
         },
     };
     renderer.render_template("memcached.service.j2", data)
+}
+
+/// `None` if the server has no certificate that a script can reload.
+fn reload_command(model: &Model, node: &AnyNode<'_>) -> Result<Option<String>, RenderErrorKind> {
+    let Some(certificate) = option_value(node.node, SSL_CHAIN_CERT) else { return Ok(None) };
+    let Some(listener) = node.listen_addresses().into_iter().find(|entry| !entry.is_without_tls) else {
+        return Ok(None);
+    };
+    if !scripts::memcached_reloads(node) {
+        return Ok(None);
+    }
+    let host = if is_wildcard(listener.host) { "localhost" } else { listener.host };
+    let address = Address::new(host, listener.port.unwrap_or(node.node.port)).to_string();
+    let script =
+        format!("{}/{}", NodeLayout::new(model, node).install_dir, scripts::MEMCACHED_RELOAD.file_name());
+    // Without `ssl_key`, the key is in the file of the certificate.
+    let key = option_value(node.node, SSL_KEY).unwrap_or(certificate);
+    let words = [&script, &address, certificate, key].into_iter().chain(option_value(node.node, AUTH_FILE));
+    let quoted =
+        words.map(|word| quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(word, cause)));
+    Ok(Some(quoted.collect::<Result<Vec<_>, _>>()?.join(" ")))
 }
 
 /// The value of `ExecStart=`.

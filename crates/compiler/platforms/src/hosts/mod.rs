@@ -14,7 +14,7 @@ use cachewright_model::spec::{Platform, command_line};
 use cachewright_render::{Renderer, Template};
 
 use crate::backend::{Backend, RenderedDir, nodes, row};
-use crate::cluster_script;
+use crate::bootstrap_script;
 
 /// This platform's entry in `schemas/platforms.toml`.
 pub fn platform() -> Platform {
@@ -32,7 +32,7 @@ impl Backend for Hosts {
         &[
             ("backup.service.j2", include_str!("../../../../../templates/backup.service.j2")),
             ("backup.timer.j2", include_str!("../../../../../templates/backup.timer.j2")),
-            cluster_script::TEMPLATE,
+            bootstrap_script::TEMPLATE,
             ("directories.service.j2", include_str!("../../../../../templates/directories.service.j2")),
             ("hardening.service.j2", include_str!("../../../../../templates/hardening.service.j2")),
             ("memcached.conf.j2", include_str!("../../../../../templates/memcached.conf.j2")),
@@ -53,7 +53,7 @@ impl Backend for Hosts {
 
     fn render(&self, renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
         for deployment in deployments {
-            cluster_script::emit(renderer, deployment);
+            bootstrap_script::emit(renderer, deployment);
             backup_timer::add(renderer, deployment);
         }
         let sysctl = sysctl::SysctlFiles::new(renderer.model);

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::{AnyNode, EffectiveConfig, Model, ReadConfig, Service};
-use cachewright_render::handover::{holds_back_replicas, unit_hands_over};
+use cachewright_render::handover::{holds_back_replicas, takes_role_back, unit_hands_over};
 use cachewright_render::{
     FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, UnitDirs, WORLD_READABLE_MODE,
     has_certificates, number_setting, service_type, start_stamp,
@@ -49,6 +49,7 @@ struct ServerUnit<'a> {
     hand_over: Option<String>,
     /// Whether it cannot be promoted after a start until it has synced.
     is_held: bool,
+    takes_role_back: bool,
     has_certificates: bool,
     /// The units of its sentinels on the same host.
     sentinel_units: Vec<String>,
@@ -128,6 +129,7 @@ fn render_unit(
         prepare: &script("start.sh")?,
         hand_over: if unit_hands_over(node) { Some(script("stop.sh")?) } else { None },
         is_held: holds_back_replicas(node),
+        takes_role_back: takes_role_back(node),
         has_certificates: has_certificates(node),
         sentinel_units: sentinel_units(model, node),
         start: &format!("{} {conf_file}{sentinel_flag}", service.binary),

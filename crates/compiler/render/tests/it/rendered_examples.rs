@@ -51,7 +51,7 @@ fn count_rendered_lines(spec: &str) -> usize {
 #[test]
 fn outputs_stay_short() {
     let shop = count_lines(&render("shop/production.toml"));
-    assert!(shop <= 4600, "{shop}");
+    assert!(shop <= 4700, "{shop}");
 
     let cache = count_rendered_lines(
         "format = 1\nname = 'x'\nplatform = 'kubernetes'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\

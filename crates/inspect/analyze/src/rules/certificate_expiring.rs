@@ -22,7 +22,14 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
         return Some(expired(node, until.date()));
     }
     if !certificate.is_overdue(node.now) {
-        return None;
+        let issuer = certificate.overdue_issuer()?;
+        let title = format!(
+            "the authority `{}` of this server's TLS certificate is valid until {}: after that, clients cannot connect",
+            issuer.subject,
+            issuer.valid_until.date()
+        );
+        let help = "replace the authority: see `cachewright explain tls#change-the-authority`";
+        return Some(node.diagnostic_at_setting(RULE, TLS_CERT_FILE, title).help(help));
     }
     let title = format!(
         "this server's TLS certificate is valid until {}: after that, clients cannot connect",

@@ -14,4 +14,4 @@ mod values;
 pub(crate) use self::fleet::{SpecDraft, build_skeleton};
 pub(crate) use self::instance::ImportedInstance;
 pub(crate) use self::tables::{same_value, set_path, set_path_with_span};
-pub(crate) use self::values::{password_value, user_record};
+pub(crate) use self::values::{lines_value, password_value, user_record};

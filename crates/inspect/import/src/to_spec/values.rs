@@ -20,7 +20,7 @@ pub(super) fn setting_value(target: &Target, key: &SettingKey, value: &ConfigVal
 }
 
 /// A single value, or a list if the setting takes several lines. `values` has one value for each line of the input.
-pub(super) fn lines_value(target: &Target, key: &SettingKey, values: &[Value]) -> RawValue {
+pub(crate) fn lines_value(target: &Target, key: &SettingKey, values: &[Value]) -> RawValue {
     let mut items: Vec<RawValue> = values.iter().flat_map(|value| items(target, key, value)).collect();
     if items.len() == 1 {
         return items.swap_remove(0);

@@ -41,7 +41,8 @@ fn faults_of_links(fleet: &Fleet<'_>, now: OffsetDateTime) -> Vec<(usize, Certif
             handshakes.push((client, server, Usage::Client));
         }
         for (owner, peer, usage) in handshakes {
-            if let Err(fault) = check_nodes(owner, peer, usage, now) {
+            let user = if usage == Usage::Client { link.certificate_user() } else { None };
+            if let Err(fault) = check_nodes(owner, peer, usage, now).and_then(|()| check_user(owner, user)) {
                 let blocked = if owner.is_selected { owner } else { peer };
                 let index = fleet.nodes.iter().position(|node| std::ptr::eq(node, blocked));
                 faults.extend(index.map(|index| (index, fault)));
@@ -49,6 +50,17 @@ fn faults_of_links(fleet: &Fleet<'_>, now: OffsetDateTime) -> Vec<(usize, Certif
         }
     }
     faults
+}
+
+/// Checks that the client certificate of a node logs it in as `user`, if it has to.
+fn check_user(node: &DeclaredNode<'_>, user: Option<&str>) -> Result<(), CertificateFault> {
+    if let Some(user) = user
+        && let Some(certificate) = node.certificates.on_disk.shown_as(Usage::Client)
+        && certificate.common_name().as_deref() != Some(user)
+    {
+        return Err(CertificateFault::WrongUser { owner: node.node.name(), user: user.to_owned() });
+    }
+    Ok(())
 }
 
 /// Checks that we can connect to a node once it has loaded its files. Our connection represents those of its

@@ -4,6 +4,7 @@
 //! Ours is the observed one plus 1, and every failover since has at least that. So a late message changes nothing, whereas a
 //! late `SENTINEL FAILOVER` would start a failover that loses writes.
 //! [`retract`] and [`restart_failover_timers`] are exceptions: their second message has the observed epoch plus 2.
+//! So is [`outrank_silent_sentinels`], which is meant to overrule others.
 //!
 //! The message has no reply, and Valkey has begun to restrict it (CVE-2026-125944 in schemas/vulnerabilities.toml).
 //! So success is judged by the primary that a sentinel reports afterwards, and [`convince_sentinels`] falls
@@ -13,19 +14,21 @@
 //! the deployment, and a sentinel *names* the server that it reports as the primary.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use cachewright_live::redis::RedisClient;
-use cachewright_live::{ClientError, HELLO_CHANNEL, Monitored, Timeouts};
+use cachewright_live::{ClientError, HELLO_CHANNEL, Instance, Monitored, Timeouts};
 use cachewright_model::peers::Address;
 use cachewright_plan::Group;
 
 use super::sentinels::{monitor, reset_if_about_to_fail_over};
 use crate::Console;
 use crate::fleet::Fleet;
+use crate::fleet::addresses::replication_address;
 use crate::fleet::command::{Words, words};
 use crate::fleet::error::StepError;
 use crate::fleet::parallel::in_parallel;
+use crate::fleet::poll::poll;
 use crate::node::acl::listed_rules;
 
 /// Clients may be waiting, and the sentinels that do answer tell the others within two seconds.
@@ -33,6 +36,8 @@ pub(super) const SENTINEL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a sentinel gets to take the message, from us or from another sentinel. They send theirs every two seconds.
 /// Sentinels undo a promotion after eight seconds at the earliest (`sentinelRefreshInstanceInfo` in sentinel.c).
 const HELLO_TIMEOUT: Duration = Duration::from_secs(3);
+/// As Unix time. Counting from here keeps an epoch below 2^31, above which some versions of awk round it in our scripts.
+const START_OF_2026: Duration = Duration::from_hours(490_896);
 const REPEAT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How the sentinels have learned of a primary.
@@ -173,6 +178,55 @@ pub(super) fn retract(
         ..*hello
     };
     convince_sentinels(fleet, group, &retraction, primary).map(drop)
+}
+
+/// Announces `replica` with an epoch that the sentinels which do not respond cannot reach. They may be the majority, and
+/// would otherwise put their own primary back when they return. Returns whether a sentinel has accepted the epoch.
+///
+/// Their epoch grows by one with each attempt at a failover, which takes seconds. So ours is the time in seconds, and of
+/// two forced failovers the later one wins.
+pub(super) fn outrank_silent_sentinels(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    replica: &str,
+) -> Result<bool, StepError> {
+    let views = fleet.views(group);
+    let Some(observed) = views.iter().filter_map(|(_, view)| view.epoch).max() else { return Ok(false) };
+    let seconds = (UNIX_EPOCH + START_OF_2026).elapsed().map_or(0, |time| time.as_secs());
+    // `restart_failover_timers` may follow, with the observed epoch plus 2.
+    let epoch = seconds.max(observed + 3);
+    let known = group.watchers.iter().find_map(|watcher| watcher.view.as_ref()?.replicas.get(replica));
+    let address = match known {
+        Some(address) => address.clone(),
+        None => {
+            let (host, port) = replication_address(fleet, group, replica)?;
+            Address::new(&host, port.parse().map_err(|_| ClientError::Malformed("a port"))?)
+        }
+    };
+    let Some(mut hello) = hello_with_address(fleet, group, address, epoch) else { return Ok(false) };
+    // The sentinels that are left may have no other peers than the silent ones.
+    hello.senders = views.iter().map(|(name, view)| (*name, senders(view.sentinels()))).collect();
+    if hello.senders.values().all(Vec::is_empty) {
+        return Ok(false);
+    }
+    let has_epoch = |sentinel: &mut RedisClient| {
+        let primary = sentinel.query_map(&["SENTINEL", "MASTER", hello.master_name])?;
+        Ok(primary.get("config-epoch").and_then(|epoch| epoch.parse().ok()) >= Some(epoch))
+    };
+    let accepted = ask_sentinels(fleet, group, &hello, |sentinel, sender| {
+        match sentinel.command(&hello.publish(sender)) {
+            Ok(_) | Err(ClientError::Rejected(_)) => has_epoch(sentinel),
+            Err(error) => Err(error),
+        }
+    })?;
+    if accepted.contains(&true) {
+        return Ok(true);
+    }
+    // The server may refuse it too, which the sentinels then show.
+    let _ = publish_on_server(fleet, group, &hello, replica);
+    poll(HELLO_TIMEOUT, || {
+        Ok(ask_sentinels(fleet, group, &hello, |sentinel, _| has_epoch(sentinel))?.contains(&true))
+    })
 }
 
 /// Keeps the sentinels that name `replica` from replacing it before they have seen its promotion.
@@ -336,12 +390,14 @@ fn ask_sentinels<T: Send>(
     Ok(results.into_iter().collect::<Result<_, ClientError>>()?)
 }
 
-/// The other sentinels that a sentinel can reach, each as `HOST,PORT,RUN_ID`.
+/// The other sentinels that a sentinel can reach, as senders.
 fn reachable_peers(view: &Monitored) -> Vec<String> {
-    let reachable = view.sentinels().filter(|peer| peer.is_reachable());
-    reachable
-        .filter_map(|peer| Some(format!("{},{},{}", peer.host, peer.port, peer.run_id.as_ref()?)))
-        .collect()
+    senders(view.sentinels().filter(|peer| peer.is_reachable()))
+}
+
+/// Each of these sentinels as `HOST,PORT,RUN_ID`.
+fn senders<'a>(peers: impl Iterator<Item = &'a Instance>) -> Vec<String> {
+    peers.filter_map(|peer| Some(format!("{},{},{}", peer.host, peer.port, peer.run_id.as_ref()?))).collect()
 }
 
 /// Wraps a transaction that publishes on the sentinels' channel, for a server that has channel permissions (6.2 and later).

@@ -32,7 +32,7 @@ mod tls_switch;
 mod verify;
 
 use cachewright_change::Risk;
-use cachewright_plan::{Group, Operation, Step};
+use cachewright_plan::{Group, GroupKind, Operation, Step};
 
 use self::announce::{announce, monitor_primary};
 use self::backup_timer::{schedule_backups, stop_backups};
@@ -42,7 +42,7 @@ use self::cut_over::cut_over;
 use self::install::install;
 use self::migration::{end_migration, verify};
 use self::old_units::{remove, retire};
-use self::promote::{elect, promote, promote_without_vote};
+use self::promote::{elect, prepare_forced_promotion, promote, promote_without_vote};
 use self::replicate::{replicate, set_priority};
 use self::sentinels::reset_sentinel;
 use self::slots::atomic::cancel_slot_migrations;
@@ -78,8 +78,17 @@ pub(crate) fn execute(fleet: &Fleet<'_>, step: &Step, console: &mut dyn Console)
         Operation::SwitchTls(_) => switch_tls(fleet, group, &step.nodes),
         Operation::Monitor { primary } => monitor_primary(fleet, group, step, primary),
         // The operator has accepted the loss, so `start.sh` must not refuse this start.
-        Operation::Start if step.risks.iter().any(|warning| warning.risk == Risk::DataLoss) => {
+        Operation::Start if step.has_risk(Risk::DataLoss) => {
             start_accepting_loss(fleet, group, step, console)
+        }
+        // Only `failover` promotes a replica of a set at the cost of its primary's last writes.
+        Operation::Promote | Operation::PromoteWithoutVote
+            if step.has_risk(Risk::DataLoss) && group.kind != GroupKind::Standalone =>
+        {
+            step.nodes.iter().try_for_each(|name| {
+                prepare_forced_promotion(fleet, group, name, console)?;
+                execute_on(fleet, group, name, &step.operation, console)
+            })
         }
         operation => {
             step.nodes.iter().try_for_each(|name| execute_on(fleet, group, name, operation, console))

@@ -1,16 +1,43 @@
 //! Promotes a replica whose primary is down.
 
 use cachewright_plan::{Group, Member};
+use cachewright_servers::names::MIN_REPLICAS_TO_WRITE;
 
 use super::announce::is_reported_as_primary;
-use super::hello::restart_failover_timers;
+use super::hello::{outrank_silent_sentinels, restart_failover_timers};
 use super::switchover::{HANDOVER_TIMEOUT, not_elected};
+use crate::Console;
 use crate::fleet::Fleet;
 use crate::fleet::addresses::node_id;
 use crate::fleet::command::words;
 use crate::fleet::error::StepError;
 use crate::fleet::poll::poll;
-use crate::fleet::send::send_and_save_on;
+use crate::fleet::send::{send_and_save, send_and_save_on};
+
+/// What `failover` does before it promotes a replica whose primary is down, so that the new primary takes writes and
+/// keeps them.
+pub(super) fn prepare_forced_promotion(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    name: &str,
+    console: &mut dyn Console,
+) -> Result<(), StepError> {
+    if group.member(name).is_some_and(|replica| group.would_refuse_writes(replica)) {
+        send_and_save(fleet, &group.name, name, vec![words(&["CONFIG", "SET", MIN_REPLICAS_TO_WRITE, "0"])])?;
+    }
+    if group.watchers.iter().any(|watcher| watcher.view.is_none()) {
+        // The new epoch would overrule a failover that has finished since the observation.
+        fleet.confirm_roles(group, group.running().map(|member| member.name.as_str()))?;
+        if !outrank_silent_sentinels(fleet, group, name)? {
+            console.warn(&format!(
+                "no sentinel of {} has accepted a new epoch. Keep the sentinels that do not respond from coming back \
+                 with their old files: they would make {name} a replica again, and it would drop its writes",
+                group.name
+            ));
+        }
+    }
+    Ok(())
+}
 
 /// Makes a replica outside a cluster a primary, without a handover.
 pub(super) fn promote(fleet: &Fleet<'_>, group: &Group, name: &str) -> Result<(), StepError> {

@@ -10,6 +10,7 @@ use cachewright_change::Risk;
 use cachewright_live::Link;
 
 use crate::group::{Activity, Group, GroupKind, Member, Status};
+use crate::min_replicas::DROPS_GUARD;
 use crate::step::{Blocker, Operation, Warning};
 use crate::{Condition, Goal, Planner, Unpredictable};
 
@@ -157,8 +158,12 @@ impl Planner<'_> {
         let mut risks: Vec<Warning> =
             targets.iter().map(|target| self.group().losses_of_promotion(target)).collect();
         risks.extend(self.group().risk_of_split());
+        let drops_guard = targets.iter().any(|target| self.group().would_refuse_writes(target));
         let names = targets.iter().map(|target| &target.name);
-        self.add(names, operation).until(&[Condition::Primary]).risks(risks);
+        let step = self.add(names, operation).until(&[Condition::Primary]).risks(risks);
+        if drops_guard {
+            step.note = Some(DROPS_GUARD);
+        }
         Ok(())
     }
 }

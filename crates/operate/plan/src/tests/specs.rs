@@ -168,7 +168,7 @@ fn a_set_with_replicas_keeps_its_keys_under_a_new_name_or_port() {
 
 #[test]
 fn persistence_is_turned_on_before_the_restart() {
-    let steps = with_settings("maxmemory = \"1gb\"\ndatabases = 20\nappendonly = true");
+    let steps = described(&between(&format!("{SPEC}appendonly = false"), &format!("{SPEC}databases = 20")));
     assert_eq!(steps[2..4], ["set appendonly to yes on a, b", "restart b for databases"]);
 }
 
@@ -337,7 +337,7 @@ fn a_restart_names_longer_ttls_if_a_replica_of_redis_6_may_resume() {
     };
     let old = SPEC.replace("7.2", "6.2");
     for (settings, expected) in [
-        ("", true),
+        ("appendonly = false", true),
         ("save = []", true),
         ("save = []\nrdb-del-sync-files = true", false),
         ("appendonly = true", false),

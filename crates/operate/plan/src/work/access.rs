@@ -82,6 +82,7 @@ pub(super) fn is_internal_user(model: &Model, node: &AnyNode<'_>, subject: &Subj
 pub(super) fn internal_users<'m>(model: &'m Model, node: &AnyNode<'m>) -> impl Iterator<Item = &'m str> {
     let deployment = node.deployment;
     let sentinels = model.sentinels_of(deployment).unwrap_or(deployment);
-    let logins = [deployment.replication.as_ref(), sentinels.auth.as_ref()];
-    logins.into_iter().flatten().map(|login| login.user.as_ref().map_or(DEFAULT_USER, |user| user.as_str()))
+    let sentinel_user =
+        sentinels.auth.as_ref().map(|login| login.user.as_ref().map_or(DEFAULT_USER, |user| user.as_str()));
+    deployment.replication_user().into_iter().chain(sentinel_user)
 }

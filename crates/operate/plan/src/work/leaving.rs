@@ -76,7 +76,7 @@ impl Work {
 /// Whether a server without this change, and the servers and sentinels of the spec, may be unable to log in to each other.
 /// A revocation does not count, and neither do the permissions that a derived user gains with a new version.
 pub(crate) fn changes_peer_login(model: &Model, node: &AnyNode<'_>, change: &Change) -> bool {
-    let login = node.deployment.replication.as_ref();
+    let login = node.deployment.replication_user();
     let uses_default_user = login.is_none() || internal_users(model, node).any(|user| user == DEFAULT_USER);
     let gains_password = change.access.as_ref().is_some_and(|access| !access.added_passwords.is_empty());
     let gains_login =

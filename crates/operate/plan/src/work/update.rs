@@ -3,14 +3,14 @@
 //! A *grant* lets more clients in, and a *revocation* fewer.
 
 use cachewright_change::{
-    Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Risk, ServerCommand, Subject, is_accepted_live,
-    users,
+    Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, RESTARTS_COLD, Risk, ServerCommand, Subject,
+    is_accepted_live, users,
 };
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, NodeKind};
 use cachewright_servers::catalog::{Release, Target, VersionRange};
 use cachewright_servers::names::{
-    APPENDONLY, BIND, BIND_SOURCE_ADDR, MAXCLIENTS, PROTECTED_MODE, REQUIREPASS, SAVE,
+    APPENDONLY, BIND, BIND_SOURCE_ADDR, MAXCLIENTS, MIN_REPLICAS_TO_WRITE, PROTECTED_MODE, REQUIREPASS, SAVE,
 };
 
 use super::access::{
@@ -145,8 +145,18 @@ fn stage(change: &Change) -> Stage {
         Subject::User(_) if !change.has_risk(Risk::Lockout) && !only_loses => Stage::Grant,
         Subject::User(_) => Stage::Revoke,
         Subject::Setting(name) if name == REQUIREPASS || name == PROTECTED_MODE => Stage::Revoke,
+        // Until its new replicas have synced, the primary would refuse writes.
+        _ if needs_more_replicas(change) => Stage::Finish,
         _ => Stage::Configure,
     }
+}
+
+fn needs_more_replicas(change: &Change) -> bool {
+    let number = |value: &ComparedValue| match value {
+        ComparedValue::Setting { lines, .. } => lines.first()?.as_number(),
+        _ => None,
+    };
+    change.is_setting(MIN_REPLICAS_TO_WRITE) && number(&change.wanted) > number(&change.live)
 }
 
 /// Whether a live change is also made if the server is about to restart. Most are, because the restart may wait for
@@ -230,6 +240,9 @@ fn may_lock_out_apply(node: &AnyNode<'_>, change: &Change) -> bool {
 fn note(change: &Change) -> Option<&'static str> {
     if change.subject == Subject::Certificate {
         return Some(NEW_CERTIFICATES);
+    }
+    if change.note.as_deref() == Some(RESTARTS_COLD) {
+        return Some(RESTARTS_COLD);
     }
     let removes_password = match &change.access {
         Some(access) => !access.removed_passwords.is_empty(),

@@ -107,6 +107,7 @@ fn is_known_key(word: &str) -> bool {
         language::MemcachedSpec::RECORD,
         language::BuildSpec::RECORD,
         language::CredentialsSpec::RECORD,
+        language::ReplicationSpec::RECORD,
         language::TlsSpec::RECORD,
         language::NodeSpec::RECORD,
         language::UserSpec::RECORD,

@@ -102,7 +102,7 @@ impl<'s> MonitorComparison<'s> {
             return None;
         }
         let settings = &self.monitor.settings;
-        let login = self.sentinel_set.auth.as_ref();
+        let login = self.monitor.login(self.sentinel_set);
         let password =
             settings.get(AUTH_PASS).and_then(Setting::secret).or(login.map(|login| &login.password.value))?;
         let user = settings.get(AUTH_USER).and_then(Setting::first_arg);
@@ -403,7 +403,7 @@ pub fn monitor_commands(
     let mut commands = vec![ServerCommand::new(["SENTINEL", "MONITOR", name, host, port, &quorum])];
     // Settings of the deployment take precedence over the credentials of the sentinel set.
     let is_overridden = |option: &str| monitor.settings.get(option).is_some();
-    if let Some(login) = &sentinel_set.auth {
+    if let Some(login) = monitor.login(sentinel_set) {
         if !is_overridden(AUTH_USER)
             && let Some(user) = &login.user
         {

@@ -287,8 +287,7 @@ pub(super) fn broken_link_advice(
     primary: &ObservedServer<'_>,
     reports: &[NodeReport<'_>],
 ) -> Action {
-    let user = deployment.replication.as_ref().and_then(|login| login.user.as_ref());
-    let user = user.map_or(DEFAULT_USER, |user| user.value.as_str());
+    let user = deployment.replication_user().unwrap_or(DEFAULT_USER);
     let mut causes = Vec::new();
     for change in reports[replica.report_index].differences() {
         if changes_replication_login(change) {

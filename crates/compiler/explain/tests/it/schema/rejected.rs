@@ -11,7 +11,10 @@ use cachewright_test_servers::random::{self, Random};
 use super::validator::{Schema, layer_as_json};
 
 fn check_accepts(compiled: &Compiled) -> bool {
-    compiled.diagnostics.iter().all(|finding| finding.level != Level::Error)
+    // One layer of a spec may leave things out.
+    let mut findings = compiled.diagnostics.clone();
+    cachewright_lint::example::ignore_omissions(&mut findings, None);
+    findings.iter().all(|finding| finding.level != Level::Error)
 }
 
 /// The results for one kind of mutation.

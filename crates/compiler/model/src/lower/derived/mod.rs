@@ -4,6 +4,8 @@
 //! written under `config`. The first half of this file lists the [`DerivedSetting`]s for a deployment or node. [`add`]
 //! then validates them for the server's version, and reports explicit values that contradict them.
 
+mod safe_defaults;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -14,11 +16,12 @@ use cachewright_servers::names::{
     ACLFILE, APPENDFILENAME, BIND, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_IP, CLUSTER_CONFIG_FILE,
     CLUSTER_ENABLED, CLUSTER_PREFERRED_ENDPOINT_TYPE, DBFILENAME, DIR, LOADMODULE, MASTERAUTH, MASTERUSER,
     PORT, PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE, TLS_AUTH_CLIENTS,
-    TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT,
-    TLS_REPLICATION,
+    TLS_AUTH_CLIENTS_USER, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE,
+    TLS_KEY_FILE_PASS, TLS_PORT, TLS_REPLICATION,
 };
 use cachewright_servers::value::{Value, combine_lines};
 
+pub(super) use self::safe_defaults::{Persistence, Written};
 use super::Lowering;
 use super::config::{ConfigContext, MergedConfig};
 use super::directive::{check_derived_available, newest_facts};
@@ -116,6 +119,11 @@ pub(super) fn deployment_settings(
         }
     }
     settings
+}
+
+/// Logs each client in as the user whose name is the common name of its certificate. `user` is that of the replicas.
+pub(super) fn certificate_logins(user: &Spanned<String>) -> DerivedSetting {
+    setting_from_args(TLS_AUTH_CLIENTS_USER, ["CN"], Derivation::Replication, user.span)
 }
 
 /// Whether a derived setting also applies on a managed service, which chooses all others itself.

@@ -462,6 +462,11 @@ fn lower_monitor_settings(
     set_spec: &SentinelsSpec,
     deployment: &mut Deployment,
 ) {
+    // A certificate cannot name the default user.
+    if let Topology::Sentinel { monitor, .. } = &mut deployment.topology {
+        let has_own_user = set.auth.as_ref().is_some_and(|login| !login.is_default_user());
+        monitor.uses_certificate = has_own_user && deployment.certificate_user.is_some();
+    }
     let spec = Arc::clone(&deployment.spec);
     let Some(table) = &spec.sentinel else { return };
     let context = ConfigContext {

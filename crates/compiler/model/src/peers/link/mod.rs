@@ -9,7 +9,7 @@ use std::fmt;
 use cachewright_diagnostic::{Fact, Owner, Span, Spanned};
 use cachewright_servers::names::{
     AUTH_PASS, AUTH_USER, MASTERAUTH, MASTERUSER, REPLICA_PRIORITY, REQUIREPASS, SENTINEL_PASS,
-    SENTINEL_USER, TLS_AUTH_CLIENTS, TLS_CLUSTER, TLS_REPLICATION,
+    SENTINEL_USER, TLS_AUTH_CLIENTS, TLS_AUTH_CLIENTS_USER, TLS_CLUSTER, TLS_REPLICATION,
 };
 
 use super::Peer;
@@ -225,16 +225,33 @@ impl<'m> Link<'m> {
         matches!(self.kind, LinkKind::Cluster) || !self.server.config.has_flag(TLS_AUTH_CLIENTS, "no")
     }
 
+    /// The user that a spec expects in the common name of the client's certificate. `None` if the client sends a password.
+    pub fn certificate_user(&self) -> Option<&'m str> {
+        let client = self.client.config.deployment;
+        match self.kind {
+            LinkKind::Replication | LinkKind::FutureReplication => Some(client.certificate_user.as_ref()?),
+            LinkKind::Monitoring(monitor) if monitor.uses_certificate => {
+                Some(client.auth.as_ref()?.user.as_ref()?)
+            }
+            _ => None,
+        }
+    }
+
     /// What the client logs in with. `None` if that is unknown, or if the link has no login.
     pub fn credentials(&self) -> Option<PeerCredentials<'m>> {
-        match self.kind {
-            LinkKind::Cluster => None,
+        let credentials = match self.kind {
+            LinkKind::Cluster => return None,
             LinkKind::Replication | LinkKind::FutureReplication | LinkKind::LikelyReplication => {
-                self.replication_credentials()
+                self.replication_credentials()?
             }
-            LinkKind::Monitoring(monitor) => self.monitoring_credentials(monitor),
-            LinkKind::Voting { .. } | LinkKind::LikelyVoting => self.voting_credentials(),
-        }
+            LinkKind::Monitoring(monitor) => self.monitoring_credentials(monitor)?,
+            LinkKind::Voting { .. } | LinkKind::LikelyVoting => return self.voting_credentials(),
+        };
+        // The user is in a certificate, which we have not read.
+        let uses_certificate = credentials.password.is_none()
+            && self.uses_tls()
+            && self.server.config.enum_value(TLS_AUTH_CLIENTS_USER).is_some_and(|field| field != "off");
+        if uses_certificate { None } else { Some(credentials) }
     }
 
     fn replication_credentials(&self) -> Option<PeerCredentials<'m>> {
@@ -254,7 +271,7 @@ impl<'m> Link<'m> {
             return None;
         }
 
-        let auth = self.client.config.deployment.auth.as_ref();
+        let auth = monitor.login(self.client.config.deployment);
         let derived_user = auth.and_then(|auth| auth.user.as_ref());
         let derived_user = derived_user.map(|user| Spanned::new(user.value.as_str(), user.span));
         let derived_password = auth.map(|auth| PeerPassword {

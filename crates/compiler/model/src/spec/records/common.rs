@@ -177,13 +177,25 @@ choice! {
 }
 
 record! {
-    /// A user that servers log in as on other servers.
+    /// The user that sentinels log in as.
     "credentials"
     pub struct CredentialsSpec {
         /// The ACL user (the default user if absent).
         user: optional String,
         /// The password.
         password: required SecretRef,
+    }
+}
+
+record! {
+    /// The user that replicas log in as.
+    "a replication login"
+    pub struct ReplicationSpec {
+        /// The ACL user (the default user if absent).
+        user: optional String,
+        /// The password. Without it, replicas and sentinels log in with their TLS certificates, whose common names must
+        /// be those of their users. That needs Redis 8.6 or Valkey 9.0.
+        password: optional SecretRef,
     }
 }
 

@@ -6,7 +6,7 @@ use cachewright_servers::catalog::{Release, VersionRange};
 
 use super::backup::BackupSpec;
 use super::common::{
-    BuildSpec, ConfigTable, CredentialsSpec, Lint, NodeSpec, ObserverSpec, Purpose, Survives, TlsSpec,
+    BuildSpec, ConfigTable, Lint, NodeSpec, ObserverSpec, Purpose, ReplicationSpec, Survives, TlsSpec,
 };
 use super::module::DeclaredModule;
 use super::platform::{ContainerSpec, ManagedSpec, Platform};
@@ -53,7 +53,7 @@ record! {
         /// remove this key and run `apply`.
         replica_of: optional ReplicaOfSpec,
         /// The user that replicas log in as on their primary. Its permissions are derived.
-        replication: optional CredentialsSpec,
+        replication: optional ReplicationSpec,
         /// The user that `drift` logs in as. Its permissions are derived.
         observer: optional ObserverSpec,
         /// Regular backups, which `cachewright restore` brings back.

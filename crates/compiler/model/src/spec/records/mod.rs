@@ -24,7 +24,7 @@ pub use self::baseline::{AcceptSpec, BaselineSpec};
 pub(crate) use self::common::{Allocator, AuthClients, ConfigEntry, ConfigTable, ObserverSpec};
 pub use self::common::{
     BuildSpec, CredentialsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec, NodeSpec, ProfileSpec,
-    Purpose, Survives, TlsSpec,
+    Purpose, ReplicationSpec, Survives, TlsSpec,
 };
 pub use self::deployment::{DeploymentSpec, MonitorSpec, PinSpec, Replicas, TopologyKind, UserSpec};
 pub(crate) use self::deployment::{LibraryName, PinRole, ReplicaOfSpec};

@@ -91,6 +91,7 @@ pub(super) fn lower_reported(
         let Ok(quorum) = quorum.parse() else { continue };
         let span = line.value_span.unwrap_or(start);
         let monitor = Monitor {
+            uses_certificate: false,
             sentinel_set: Spanned::new(deployment.name.value.clone(), start),
             quorum: Spanned::new(quorum, span),
             master_name: name.to_owned(),

@@ -524,6 +524,7 @@ impl<'a> Reader<'a, '_> {
             };
             let merged = self.sentinel_settings(&lines.settings, Some(name), context);
             let monitor = Monitor {
+                uses_certificate: false,
                 sentinel_set: Spanned::new(input.name.value.clone(), input.start),
                 quorum,
                 master_name: name.clone(),

@@ -1,7 +1,7 @@
-//! bootstrap.sh, which forms a cluster from new servers.
+//! bootstrap.sh, which forms a cluster from new servers, or a set of plain files behind Sentinel.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{Deployment, Shard, Slots, Topology};
+use cachewright_model::{Deployment, Model, Node, Shard, Slots, Topology};
 use cachewright_render::start_script::quote_for_assignment;
 use cachewright_render::{
     FileLocation, InstallPolicy, RenderErrorKind, Renderer, SCRIPT_MODE, Template, client_binary,
@@ -10,12 +10,13 @@ use cachewright_render::{
 use serde::Serialize;
 
 pub(crate) const TEMPLATE: Template =
-    ("bootstrap-cluster.sh.j2", include_str!("../../../../templates/bootstrap-cluster.sh.j2"));
+    ("bootstrap.sh.j2", include_str!("../../../../templates/bootstrap.sh.j2"));
 pub(crate) const FILE_NAME: &str = "bootstrap.sh";
 
-/// The context of `bootstrap-cluster.sh.j2`.
+/// The context of `bootstrap.sh.j2`.
 #[derive(Debug, Clone, Serialize)]
-struct ClusterScript<'a> {
+struct BootstrapScript<'a> {
+    is_cluster: bool,
     deployment: &'a str,
     /// The deployment name, quoted for sh.
     deployment_word: String,
@@ -29,15 +30,24 @@ struct ClusterScript<'a> {
     names: bool,
     /// The text of tools.sh.
     tools: &'a str,
-    /// The part that is the same for every cluster.
+    /// The text of bootstrap-client.sh.
+    client_part: &'a str,
+    /// The part that is the same for every deployment of this topology.
     body: &'a str,
 }
 
-/// Adds the script, if the deployment is a cluster.
+/// Whether the deployment has this script. Behind Sentinel, start.sh gives the servers their first roles, if there is one.
+pub(crate) fn is_needed(deployment: &Deployment) -> bool {
+    let lacks_roles = deployment.is_monitored() && deployment.platform().has_plain_files();
+    deployment.in_cluster() || (lacks_roles && deployment.has_replicas())
+}
+
 pub(crate) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
-    let Topology::Cluster { shards } = &deployment.topology else { return };
+    if !is_needed(deployment) {
+        return;
+    }
     let location = FileLocation { dir: &deployment.name, node: None, file: FILE_NAME };
-    match script(renderer, deployment, shards) {
+    match script(renderer, deployment) {
         Ok(text) => {
             renderer.add(location, InstallPolicy::Replace, SCRIPT_MODE, text.into_bytes(), Vec::new());
         }
@@ -75,23 +85,22 @@ fn members(shards: &[Shard]) -> Vec<Member> {
     members
 }
 
-fn script(
-    renderer: &Renderer<'_>,
+/// The arms for the nodes of a cluster, and whether any has a host name.
+fn cluster_arms(
+    model: &Model,
     deployment: &Deployment,
     shards: &[Shard],
-) -> Result<String, RenderErrorKind> {
+) -> Result<(String, bool), RenderErrorKind> {
     let mut arms = String::new();
-    let mut node_count = 0;
     let mut has_host_names = false;
-    for member in members(shards) {
+    for (member, number) in members(shards).into_iter().zip(1..) {
         let Some(node) = deployment.nodes.get(member.index) else { continue };
-        node_count += 1;
-        let host = renderer.model.host(node.host);
+        let host = model.host(node.host);
         let meet = meet_address(deployment, node);
         let meet_host = meet.address.as_deref().unwrap_or(&host.address.value);
         has_host_names |= meet_host.parse::<std::net::IpAddr>().is_err();
         arms.push_str(&case_arm(
-            node_count,
+            number,
             &[
                 ("name", &node.id.0),
                 ("host", &host.address.value),
@@ -104,19 +113,48 @@ fn script(
             ],
         )?);
     }
+    Ok((arms, has_host_names))
+}
 
-    let data = ClusterScript {
+/// The arms for the nodes of a set, whose first node is the initial primary.
+fn set_arms(model: &Model, deployment: &Deployment) -> Result<String, RenderErrorKind> {
+    let arm = |(node, number): (&Node, usize)| {
+        let host = &model.host(node.host).address.value;
+        case_arm(
+            number,
+            &[
+                ("name", &node.id.0),
+                ("host", host),
+                ("port", &deployment.first_port(node).to_string()),
+                ("meet_host", host),
+                ("meet_port", &deployment.replication_port(node).to_string()),
+            ],
+        )
+    };
+    deployment.nodes.iter().zip(1..).map(arm).collect()
+}
+
+fn script(renderer: &Renderer<'_>, deployment: &Deployment) -> Result<String, RenderErrorKind> {
+    let ((arms, has_host_names), body) = match &deployment.topology {
+        Topology::Cluster { shards } => {
+            (cluster_arms(renderer.model, deployment, shards)?, scripts::FORM_CLUSTER)
+        }
+        _ => ((set_arms(renderer.model, deployment)?, false), scripts::FORM_SET),
+    };
+    let data = BootstrapScript {
+        is_cluster: deployment.in_cluster(),
         deployment: &comment_text(&deployment.name),
         deployment_word: quote_for_assignment(&deployment.name)?,
         client: client_binary(deployment.target.engine),
         tls: deployment.tls.is_some_and(|tls| !tls.has_plain_port),
-        nodes: node_count,
+        nodes: deployment.nodes.len(),
         arms,
         names: has_host_names,
         tools: scripts::TOOLS.text,
-        body: scripts::FORM_CLUSTER.text,
+        client_part: scripts::BOOTSTRAP_CLIENT.text,
+        body: body.text,
     };
-    renderer.render_template("bootstrap-cluster.sh.j2", data)
+    renderer.render_template("bootstrap.sh.j2", data)
 }
 
 /// One arm of the script's `case` over its nodes: variables and their values, quoted for sh.

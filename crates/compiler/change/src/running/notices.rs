@@ -1,0 +1,48 @@
+//! What our scripts tell `drift`, which has no access to the host. They put it into a setting of the server.
+
+use cachewright_model::{ReadConfig, ServerConfig};
+use cachewright_servers::names::{DIR, PROC_TITLE_TEMPLATE};
+
+use crate::types::{Action, Change, ComparedValue};
+
+/// The directory in which certificates.sh keeps a copy of the last TLS files that worked.
+const ACCEPTED_FILES: &str = "/.accepted/";
+const REFUSED_RENEWAL: &str = "the renewed TLS files were refused, and the server keeps its old certificate. Its log says \
+                               why: see `cachewright explain tls#renew-a-certificate`";
+
+pub(super) fn explain(changes: &mut [Change], running: &ServerConfig) {
+    for change in changes {
+        if change.is_setting(PROC_TITLE_TEMPLATE) {
+            explain_title(change, running);
+        } else if is_accepted_copy(&change.live) {
+            // `CONFIG SET` would load the refused files. A start tries them first.
+            change.action = Some(Action::Restart);
+            change.note = Some(REFUSED_RENEWAL.to_owned());
+        }
+    }
+}
+
+/// The usual fix for the title of the process acknowledges its notices.
+fn explain_title(change: &mut Change, running: &ServerConfig) {
+    let title = running.text(PROC_TITLE_TEMPLATE).unwrap_or_default();
+    let mut notes = Vec::new();
+    for word in title.split(' ') {
+        // See `keep_unreplicated_data` in crashes.sh, and `report_refusal` in certificates.sh.
+        if let Some(dir) = word.strip_prefix("set-aside=") {
+            notes.push(format!(
+                "writes may be lost: this server stopped as the primary, and a replica that may lack its last writes \
+                 replaced it. Its data was set aside in {}/{dir}: see `cachewright explain rollout#data-that-was-set-aside`",
+                running.text(DIR).unwrap_or_default()
+            ));
+        } else if word == "refused-certificate" {
+            notes.push(REFUSED_RENEWAL.to_owned());
+        }
+    }
+    if !notes.is_empty() {
+        change.note = Some(notes.join(". Also, "));
+    }
+}
+
+fn is_accepted_copy(value: &ComparedValue) -> bool {
+    matches!(value, ComparedValue::Setting { .. }) && value.to_string().contains(ACCEPTED_FILES)
+}
