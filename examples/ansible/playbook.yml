@@ -8,7 +8,7 @@
 # `cachewright explain files` has the reasons for these steps.
 - name: Prepare the hosts
   hosts: all
-  any_errors_fatal: true # new sentinels must not start without their primary: they would promote an empty server
+  any_errors_fatal: true
   become: true
   gather_facts: false
   vars:
@@ -34,6 +34,14 @@
     - name: Install the packages
       ansible.builtin.apt:
         name: "{{ packages }}"
+
+    # Servers and sentinels save their roles in their files. This script installs a new file with those roles.
+    - name: Install keep-roles.sh
+      ansible.builtin.copy:
+        src: out/scripts/
+        dest: /etc/cachewright-scripts/
+        mode: "0755"
+        directory_mode: "0755"
 
     - name: Create a directory for each unit's drop-in
       ansible.builtin.file:
@@ -109,16 +117,20 @@
         - name: Stop the server
           ansible.builtin.systemd: { name: redis-server, state: stopped }
 
-        - name: Install redis.conf, with its secrets
+        - name: Fill in the secrets
           ansible.builtin.template:
-            dest: /etc/redis/redis.conf
+            dest: /etc/redis/redis.conf.next
           diff: false
+
+        - name: Install redis.conf, with the current role
+          ansible.builtin.command: runuser -u redis /etc/cachewright-scripts/keep-roles.sh /etc/redis/redis.conf.next /etc/redis/redis.conf
+          changed_when: true
 
         - name: Start the server
           ansible.builtin.systemd: { name: redis-server, state: started, enabled: true }
 
         # A server that was a primary on its own, as in the first run, has no set to join yet.
-        - name: Wait until the sentinels have made it a replica, and it has all data
+        - name: Wait until it has all data
           when: before is not skipped and not ('role:master' in before.stdout and 'connected_slaves:0' in before.stdout)
           ansible.builtin.shell: *read_role
           register: after
@@ -130,39 +142,64 @@
 
         # This comes last, so that the next run repeats these steps if one of them has failed.
         - name: Keep a copy of the rendered file
-          ansible.builtin.template:
-            dest: /etc/redis/redis.conf.rendered
-          diff: false
+          ansible.builtin.command: mv /etc/redis/redis.conf.next /etc/redis/redis.conf.rendered
+          changed_when: true
 
-# A sentinel saves the current roles in its file, so that is installed only once. `drift` prints later changes as commands.
-- name: Install the sentinels
+- name: Make new servers replicas
+  hosts: sessions
+  gather_facts: false
+  tasks:
+    - name: Install bootstrap.sh
+      become: true
+      ansible.builtin.copy:
+        src: out/sessions/bootstrap.sh
+        dest: /etc/cachewright-scripts/bootstrap.sh
+        mode: "0755"
+
+    - name: Run bootstrap.sh
+      run_once: true
+      ansible.builtin.shell:
+        cmd: REDISCLI_AUTH=$(cat) /etc/cachewright-scripts/bootstrap.sh --user admin
+        stdin: "{{ secrets.ADMIN_PASSWORD }}"
+      register: formed
+      changed_when: "'nothing was changed' not in formed.stdout"
+
+- name: Install the sentinels, on one host at a time
   hosts: sentinels
   become: true
   gather_facts: false
+  serial: 1
+  module_defaults:
+    ansible.builtin.template: { src: "out/sentinels-main/{{ inventory_hostname }}/sentinel.conf", owner: redis, group: redis, mode: "0640" }
   tasks:
-    - name: Look for the set in sentinel.conf
-      ansible.builtin.command: grep -q "^sentinel monitor sessions " /etc/redis/sentinel.conf
-      register: found
-      changed_when: false
-      failed_when: found.rc > 1
+    - name: Compare the rendered file with the last one
+      ansible.builtin.template:
+        dest: /etc/redis/sentinel.conf.rendered
+      check_mode: true
+      diff: false
+      register: compared
 
-    - name: Replace the package's file
-      when: found.rc == 1
+    - name: Restart the sentinel on its new file
+      when: compared is changed and not ansible_check_mode
       block:
+        - name: Fill in the secrets
+          ansible.builtin.template:
+            dest: /etc/redis/sentinel.conf.next
+          diff: false
+
         - name: Stop the sentinel
           ansible.builtin.systemd: { name: redis-sentinel, state: stopped }
 
-        - name: Install sentinel.conf, with its secrets
-          ansible.builtin.template:
-            src: out/sentinels-main/{{ inventory_hostname }}/sentinel.conf
-            dest: /etc/redis/sentinel.conf
-            owner: redis
-            group: redis
-            mode: "0640"
-          diff: false
+        - name: Install sentinel.conf, with the current roles
+          ansible.builtin.command: runuser -u redis /etc/cachewright-scripts/keep-roles.sh /etc/redis/sentinel.conf.next /etc/redis/sentinel.conf
+          changed_when: true
 
-    - name: Start the sentinel
-      ansible.builtin.systemd: { name: redis-sentinel, state: started, enabled: true }
+        - name: Start the sentinel
+          ansible.builtin.systemd: { name: redis-sentinel, state: started, enabled: true }
+
+        - name: Keep a copy of the rendered file
+          ansible.builtin.command: mv /etc/redis/sentinel.conf.next /etc/redis/sentinel.conf.rendered
+          changed_when: true
 
 - name: Install memcached, on one host at a time
   hosts: pages

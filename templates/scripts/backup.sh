@@ -6,7 +6,7 @@
 #   backup.sh --accept-fewer-keys    the same, even if most keys of the last backup are gone
 #   backup.sh --take-turn            the same, unless another host has just made one: for a timer
 #   backup.sh --loop                 makes one whenever it is due: for a container
-#   backup.sh --init                 only opens the repository, or creates it
+#   backup.sh --init                 only opens the repository, or creates it, also after earlier backups
 #   backup.sh restic ARGUMENT...     runs restic with the repository and its secrets
 #
 # A backup is only stored after a temporary server has loaded each snapshot. Old backups only expire after that.
@@ -38,7 +38,7 @@ newline='
 '
 # The temporary directories of the server's user and of the repository's user. With only one user, they are the same.
 work='' store=''
-server_pid='' switches_user=''
+server_pid='' switches_user='' has_repository=''
 # The start of the newest backup, or 0 after a failure. `drift` and the alerts read it.
 status_key=cachewright:last-backup
 # In a container or a hardened unit, /tmp is read-only.
@@ -136,6 +136,11 @@ open_repository() {
     esac
     error=$(run_restic 30 --no-lock cat config 2>&1 >/dev/null) && return
     case $error in *'wrong password'*) fail "$password_source is not the password of $repository" ;; esac
+    # A new repository would hide that the backups were deleted. With XX, only servers that have a status take a new one.
+    if [ "$option" != --init ] && server_part --record "$work" 0 XX; then
+        fail "the servers know of earlier backups, but $repository cannot be opened: $(printf '%s' "$error" | tr '\n' ' ')." \
+            "If it is meant to be new, see cachewright explain backup#when-a-backup-fails"
+    fi
     # `init` fails if the repository exists, so it overwrites nothing.
     error=$(run_restic 30 init 2>&1 >/dev/null) || fail "cannot open or create $repository: $error"
 }
@@ -306,7 +311,7 @@ fetch_and_test() {
     echo "$shards $total $smallest"
 }
 
-# record TIME: sets the status key on each primary. In a cluster, only the owner of its slot accepts it.
+# record TIME [XX]: sets the status key on each primary. In a cluster, only the owner of its slot accepts it.
 record() {
     fail_closed awk grep tr
     servers=$(survey)
@@ -316,7 +321,7 @@ record() {
     replies=$(printf '%s\n' "$primaries" | while read -r host port _; do
         # Unless all is well, an empty primary may be a stray one. With a key, start.sh would take it for the real one.
         [ "$healthy" = "$(printf '%s' "$members" | grep -c .)" ] || call 5 "$host" "$port" INFO keyspace | grep -q ^db || continue
-        call 5 "$host" "$port" SET "$status_key" "$1"
+        call 5 "$host" "$port" SET "$status_key" "$@"
     done 2>&1)
     printf '%s\n' "$replies" | grep -qx OK
 }
@@ -382,8 +387,10 @@ expire_old_backups() {
 # finish STATUS: records the result on the servers, and removes the temporary files.
 finish() {
     [ "$1" = 0 ] || newest=0
+    # Without a repository, a first status would keep the next job from creating one.
+    if [ -n "$has_repository" ]; then condition=''; else condition=XX; fi
     # After a failure, its reason must stay the last line.
-    server_part --record "$work" "$newest" || [ "$1" != 0 ] ||
+    server_part --record "$work" "$newest" $condition || [ "$1" != 0 ] ||
         say "warning: could not set the key $status_key, so drift and the alerts do not see this backup"
     as_server rm -rf "$work"
     [ -z "$store" ] || as_repository rm -rf "$store"
@@ -402,6 +409,7 @@ back_up() {
     started=$(date +%s)
     prepare_restic
     open_repository
+    has_repository=yes
     read_last_backup
     # A run that is not due records the last backup again, because the servers may have lost the key.
     newest=$last_started
@@ -437,7 +445,7 @@ loop() {
 
 option=${1-}
 case $option:$# in
-    :0 | --accept-fewer-keys:1 | --take-turn:1 | --loop:1 | --init:1 | restic:* | --fetch:2 | --record:3) ;;
+    :0 | --accept-fewer-keys:1 | --take-turn:1 | --loop:1 | --init:1 | restic:* | --fetch:2 | --record:[34]) ;;
     --help:1 | -h:1) awk 'NR == 1 { next } /^$/ { exit } { sub(/^# ?/, ""); print }' "$here/backup.sh"; exit ;;
     *) say "wrong arguments; see $0 --help"; exit 2 ;;
 esac
@@ -449,7 +457,7 @@ case $option in
     restic) shift && prepare_restic && run_restic 0 "$@" ;;
     --init) prepare_restic && open_repository ;;
     --fetch) work=$2 && prepare_client && fetch_and_test ;;
-    --record) work=$2 && prepare_client && record "$3" ;;
+    --record) work=$2 && shift 2 && prepare_client && record "$@" ;;
     --loop) loop ;;
     *) back_up ;;
 esac

@@ -35,14 +35,15 @@ ask() (
         # During a rollout, a peer may have another password for its admin. That of the replicas must work anyway.
         *:INFO:* | *:CLUSTER:*) account=$replica_login ;;
     esac
-    case $account in *' '*) login=${account%% *} login_secret=${account#* } ;; esac
+    user=$login source=$login_secret
+    case $account in *' '*) user=${account%% *} source=${account#* } ;; esac
     unset -v REDISCLI_AUTH
-    [ -z "$login_secret" ] || { secret "$login_secret" && export REDISCLI_AUTH="${value?}"; }
+    [ -z "$source" ] || { secret "$source" && export REDISCLI_AUTH="${value?}"; }
     # With the copies that certificates.sh has accepted, broken new files fail no probe and no switchover.
     [ ! -d "$work/.accepted" ] || tls_options=$(printf '%s\n' "$tls_options" | sed "s|^/|$work/.accepted/|")
     set -f
     # shellcheck disable=SC2086 # one option per line
-    timeout "${reply_seconds:-5}" "$client" -h "$host" -p "$to_port" ${login:+--user} $login $tls_options "$@" </dev/null 2>&1 | tr -d '\r'
+    timeout "${reply_seconds:-5}" "$client" -h "$host" -p "$to_port" ${user:+--user} $user $tls_options "$@" </dev/null 2>&1 | tr -d '\r'
 )
 
 own_host=127.0.0.1

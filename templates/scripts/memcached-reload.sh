@@ -25,7 +25,8 @@ talk() {
 
 reply=$({
     # With an `auth-file`, the first `set` is the login.
-    if [ -n "$users" ] && IFS=: read -r user password <"$users"; then
+    if [ -n "$users" ]; then
+        IFS=: read -r user password <"$users"
         printf 'set login 0 0 %s\r\n%s %s\r\n' "$(printf '%s %s' "$user" "$password" | wc -c)" "$user" "$password"
     fi
     printf 'refresh_certs\r\nquit\r\n'

@@ -9,7 +9,7 @@
 #   start.sh --starting | --stopped STATUS   notes that the server is about to run, or how it has ended
 #   start.sh --release [PID]                 once the server runs: lets Sentinel promote it as soon as it has synced.
 #                                            With PROGRAM or CACHEWRIGHT_HOLD=yes, a replica is held back until then
-#   start.sh --take-back                   once a node of a cluster runs: makes it the primary as soon as it has synced
+#   start.sh --take-back                     once a node of a cluster runs: makes it the primary as soon as it has synced
 #   start.sh --reload                        makes the running server load its certificate files, if they work
 #   start.sh --accept-data-loss              lets a primary start once, even if it or its replicas then lose keys
 #
@@ -85,6 +85,9 @@ make_server_file() {
 
 install() {
     with_part data-files install_data_files
+    # A cache without that part saves nothing, so a snapshot in its volume is outdated.
+    snapshot=$data/$(setting dbfilename dump.rdb "$next")
+    [ -z "${is_cache-}" ] || has_part data-files || [ ! -e "$snapshot" ] || mv -f "$snapshot" "$snapshot.old" || cannot_write
     with_part host install_copies
     # The users go before their stamp: if the script is killed in between, the next start writes both again.
     put users "$users"

@@ -296,3 +296,16 @@ fn saved_roles_are_not_replaced_silently() {
     team.run("! grep -r ^replicaof out", 0);
     assert_snapshot!(refusal + &team.run("cachewright diff cachewright.toml new.toml", 1));
 }
+
+#[test]
+fn rendered_secrets_cannot_be_added_to_git() {
+    let team = project(&format!("{SMALLEST}config.requirepass.env = 'PW'\n"));
+    team.run("git init -q; PW=hunter2 cachewright render -o secret --with-secrets; git add .", 0);
+    assert_eq!(team.run("git ls-files", 0), "cachewright.toml\n");
+
+    // Nothing ignores a file that git tracks already.
+    team.run("cachewright render -o out; git add .", 0);
+    let refusal = team.run("PW=hunter2 cachewright render -o out --with-secrets 2>&1", 2);
+    assert!(refusal.contains("git tracks out/cache/localhost/redis.conf"), "{refusal}");
+    team.run("! grep -r hunter2 out", 0);
+}

@@ -73,7 +73,7 @@ $a nodes.b.config.replica-priority = 0 <=> unable to take over
 s/zone = "y"/zone = "x"/ <=> does not survive the failure of the zone `x`
 s/"host"/"nothing"/ <=> `check` then accepts
 /^survives/d <=> `check` then accepts
-s/"store"/"cache"/ <=> depend on the purpose
+s/"store"/"cache"/ => depend on the purpose
 /^purpose/d <=> depend on the purpose
 /wait-for-replica/d => a failover can lose
 $a data-dir = "/dev/shm/sessions" => a reboot empties
@@ -166,7 +166,7 @@ s/zone = "z"/zone = "x"/;/survives/d => all nodes of `pair` run there
 s/^port = 7000/&\nplatform = "files"/ => no start script
 $a purpose = "store"\nconfig.appendonly = true
 $a config.cluster-slot-stats-enabled = true
-$a config.auto-aof-rewrite-min-size = "900gb"
+$a config.auto-aof-rewrite-min-size = "900gb" <=> a restart takes longer
 "#;
 
 /// The warnings of all changes from one spec to another. Findings of `check` do not count.

@@ -74,6 +74,8 @@ pub(crate) struct Spec {
     pub(crate) replicas: usize,
     /// Whether the servers write an append-only file and snapshots.
     pub(crate) persists: bool,
+    /// Without it, the compiler chooses.
+    pub(crate) states_persistence: bool,
     pub(crate) tls: Option<TlsPorts>,
     /// Whether the TLS key on the test hosts has a password.
     pub(crate) encrypts_key: bool,
@@ -111,6 +113,7 @@ impl Spec {
             shards: 3,
             replicas: 1,
             persists: false,
+            states_persistence: true,
             tls: None,
             encrypts_key: false,
             uses_host_names: true,
@@ -177,11 +180,14 @@ impl Spec {
         let paths = self.data_dir_and_modules_keys();
         let admin_password = self.secret("ADMIN");
         let extra = &self.extra;
+        let has_remote_bus =
+            self.topology == Topology::Cluster && !address(self.hosts[0]).starts_with("127.");
+        let lints = if has_remote_bus { "lints.open-cluster-bus = \"allow\"\n" } else { "" };
         let persistence = self.persistence_settings();
         let config: String = self.config.iter().map(|(name, value)| format!("{name} = {value}\n")).collect();
         format!(
             "format = 1\nname = \"site\"\n[hosts]\n{hosts}{sentinels}\n[{engine}.cache]\n{topology}\n{service}\n{tls}\n\
-             {paths}survives = \"nothing\"\n\
+             {paths}{lints}survives = \"nothing\"\n\
              users.admin = {{ password = [{admin_password}], rules = \"~* +@all\" }}\n\
              users.app = {{ password = [{{ env = \"APP\" }}], rules = \"~* +@all -@admin\" }}\n{extra}\n\
              [{engine}.cache.config]\n{persistence}\n{config}"
@@ -274,7 +280,7 @@ impl Spec {
 
     /// Empty if the test sets `save` itself.
     fn persistence_settings(&self) -> &'static str {
-        if self.config.contains_key("save") {
+        if self.config.contains_key("save") || !self.states_persistence {
             ""
         } else if self.persists {
             "appendonly = true\nsave = [\"3600 1\"]"

@@ -83,9 +83,12 @@ fn violations(stack: &Stack) -> Option<Vec<String>> {
         // Only a person can confirm a firewall, or state the settings that `import` could not read.
         let is_question = match error.rule.name {
             "open-memcached" => true,
-            "relative-path" | "unstated-memory-limit" | "unstated-persistence" => {
-                has_guessed_nodes || has_unknowns
+            "relative-path" => {
+                imported.text.contains("the data directory of this server is unknown")
+                    || has_guessed_nodes
+                    || has_unknowns
             }
+            "unstated-memory-limit" | "unstated-persistence" => has_guessed_nodes || has_unknowns,
             _ => false,
         };
         if !in_files.contains(error.rule) && !is_question {
@@ -107,6 +110,9 @@ fn violations(stack: &Stack) -> Option<Vec<String>> {
 
     // A spec states how many peers there are, so it is never partly checked for that.
     let lost = in_files.difference(&in_spec).filter(|rule| !rule.has_tag(Tag::Unchecked));
+    // In a spec, the error about the login comes first.
+    let is_open = in_spec.iter().any(|rule| rule.name == "open-memcached");
+    let lost = lost.filter(|rule| !(is_open && rule.name == "memcached-on-all-interfaces"));
     // A spec runs the official image instead of Bitnami's.
     let lost = lost.filter(|rule| !["unmaintained-image", "withdrawn-image"].contains(&rule.name));
     for rule in lost.filter(|rule| rule.is_lint() && rule.applies(model.knowledge.known)) {

@@ -170,6 +170,7 @@ impl Resharding {
                 .unwrap();
         }
         text.push_str("[valkey.cache]\nversion = '8.1'\ntopology = 'cluster'\nconfig.maxmemory = '1gb'\n");
+        text.push_str("lints.open-cluster-bus = 'allow'\n");
         writeln!(text, "replication.password.env = 'P'\nshards = {shards}\nreplicas = {}", self.replicas)
             .unwrap();
         if hosts > 0 {

@@ -128,10 +128,10 @@ fn the_order_of_tables_does_not_matter() {
     let tables = [
         "[hosts]\na = { address = \"10.0.0.1\" }\nb = { address = \"10.0.0.2\" }\n",
         "[redis.one]\nversion = \"7.2\"\ntopology = \"standalone\"\nhosts = [\"a\"]\nconfig.maxmemory = 0\n",
-        "[valkey.two]\nversion = \"8.0\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\"]\nport = 7000\n",
+        "[valkey.two]\nversion = \"8.0\"\ntopology = \"standalone\"\nhosts = [\"a\", \"b\"]\nport = 7000\nconfig.maxmemory = 0\n",
         "[redis.three]\nversion = \"7.0\"\ntopology = \"replicated\"\nport = 8000\ninitial-primary = \"b\"\n\
-         replicas = [\"a\"]\nreplication = { password = { env = \"P\" } }\n",
-        "[memcached.four]\nversion = \"1.6\"\nhosts = [\"b\"]\n",
+         replicas = [\"a\"]\nreplication = { password = { env = \"P\" } }\nconfig.maxmemory = 0\n",
+        "[memcached.four]\nversion = \"1.6\"\nhosts = [\"b\"]\nconfig.auth-file = \"/etc/users\"\n",
     ];
     let mut results = Vec::new();
     for turn in 0..tables.len() {

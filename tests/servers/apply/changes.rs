@@ -43,7 +43,11 @@ fn run_on_memcached(dir: &Path, config: &str, args: &[&str]) -> String {
     let servers =
         format!("memcached.pages = {{ version = \"1.6\", hosts = [\"a\", \"b\"], config = {{ {config} }} }}");
     let spec = dir.join("spec.toml");
-    std::fs::write(&spec, format!("format = 1\nname = \"pages\"\n{hosts}\n{servers}\n")).unwrap();
+    std::fs::write(
+        &spec,
+        format!("format = 1\nname = \"pages\"\nlints.open-memcached = \"allow\"\n{hosts}\n{servers}\n"),
+    )
+    .unwrap();
     run_locally(dir, &spec, args).combined_output()
 }
 
@@ -107,7 +111,7 @@ fn an_edit_that_cannot_run_locally_is_named() {
     let dir = tempfile::tempdir().unwrap();
     let spec = dir.path().join("spec.toml");
     let text = "name = 'kept'\nplatform = 'hosts'\n[redis.cache]\nversion = '8.2'\nhosts = ['10.0.0.1']\n\
-        users.admin = { password.env = 'ADMIN', rules = '~* +@all' }\n";
+        config.maxmemory = '64mb'\nusers.admin = { password.env = 'ADMIN', rules = '~* +@all' }\n";
     let backup = "backup = { to = '/backups', password.env = 'BACKUP', user-password.env = 'BACKUP_USER' }\n";
 
     std::fs::write(&spec, text).unwrap();

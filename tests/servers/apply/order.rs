@@ -55,7 +55,9 @@ impl CustomFleet {
             format!("a.address = '{network}.1', b.address = '{network}.2', c.address = '{network}.3'");
         let groups = groups.replace("ENGINE", self.server.engine.name());
         let groups = groups.replace("VERSION", &format!("'{}'", self.server.version));
-        let spec = format!("format = 1\nname = 'order'\nhosts = {{ {hosts} }}\n{groups}");
+        let spec = format!(
+            "format = 1\nname = 'order'\nlints = {{ unstated-memory-limit = 'allow', open-cluster-bus = 'allow' }}\nhosts = {{ {hosts} }}\n{groups}"
+        );
         std::fs::write(self.dir.path().join("order.toml"), spec).unwrap();
     }
 
@@ -243,7 +245,10 @@ fn a_new_port_for_a_standalone_server_is_a_loss() {
 #[ignore = "needs servers: run scripts/test"]
 fn plain_files_keep_their_keys_under_a_new_name() {
     let fleet = CustomFleet::new(newest(Engine::Redis));
-    let spec = format!("platform = 'files'\n{}\nconfig.appendonly = true", standalone(6400));
+    let spec = format!(
+        "platform = 'files'\n{}\nconfig.appendonly = true\ndata-dir = '/var/lib/redis'",
+        standalone(6400)
+    );
     fleet.write_spec(&spec);
     fleet.succeed("up");
     fleet.query("SET key value");

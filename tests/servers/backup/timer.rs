@@ -27,7 +27,7 @@ impl<'h> Laptop<'h> {
             "format = 1\nname = 'shop'\nhosts = {{ h1.address = '{}', h2.address = '{}' }}\n[redis.cache]\nversion = '7.0'\n\
              topology = 'replicated'\nport = 7000\ninitial-primary = 'h1'\nreplicas = ['h2']\nreplication.password.env = 'PASSWORD'\n\
              config = {{ maxmemory = '64mb', appendonly = true, repl-diskless-sync-delay = 0 }}\n\
-             backup = {{ to = '/var/lib/backups', password.env = 'REPOSITORY', user-password.env = 'LOGIN', every = '1m' }}\n",
+             backup = {{ to = '/var/lib/backups', password.env = 'REPOSITORY', user-password.env = 'LOGIN', every = '1m', same-disk = true }}\n",
             all.hosts[0].address, all.hosts[1].address
         );
         std::fs::write(dir.path().join("cachewright.toml"), spec).unwrap();
@@ -96,6 +96,11 @@ fn a_timer_saves_servers_that_are_then_destroyed_as_root() {
     hosts[0].run("chown redis /var/lib/backups");
     assert!(laptop.run(apply, &SECRETS, 1).err.contains("redis can change /var/lib/backups"));
     hosts[0].run("chown cachewright-backup /var/lib/backups");
+    let path = laptop.dir.path().join("cachewright.toml");
+    let spec = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(&path, spec.replace(", same-disk = true", "")).unwrap();
+    assert!(laptop.run(apply, &SECRETS, 1).err.contains("/var/lib/backups is on the same file system"));
+    std::fs::write(&path, spec).unwrap();
     laptop.run(apply, &SECRETS, 0);
     laptop.run("plan", &[], 0);
 

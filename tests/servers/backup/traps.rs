@@ -220,6 +220,21 @@ fn heavy_drift_and_analyze_see_stopped_backups_without_the_repository() {
         .env("PATH", path_with_restic());
     assert!(!capture(drift.current_dir(&dir)).out.contains("overdue"));
 
+    // A new repository would hide that the backups are gone.
+    std::fs::remove_dir_all(&repository).unwrap();
+    std::fs::create_dir(&repository).unwrap();
+    for _ in 0..2 {
+        let run = job.run(&[]);
+        assert!(
+            run.code == Some(1) && run.err.contains("the servers know of earlier backups"),
+            "{}",
+            run.err
+        );
+        expect(&["drift"], "the last backup has failed");
+    }
+    assert_eq!(job.run(&["--init"]).code, Some(0));
+    job.back_up();
+
     running.command(&["SET", "cachewright:restore-in-progress", "1700000000"]);
     expect(&["drift"], "a restore has not finished");
     expect(&["analyze"], "a restore has not finished");

@@ -43,7 +43,7 @@ impl Printed<'_> {
         let user = self.words("  user ");
         Target {
             topology,
-            addresses: ["  address ", "  primary ", "  sentinels ", "  cluster nodes "]
+            addresses: ["  address ", "  primary ", "  sentinels ", "  or without TLS "]
                 .map(|label| self.words(label))
                 .concat(),
             master_name: self.words("  master name ").concat(),
@@ -56,7 +56,10 @@ impl Printed<'_> {
 
     /// Checks the servers, and the sentinels if there are any.
     fn assert_nothing_refused(&self, deployment: &str) {
-        let servers = self.words(&format!("{deployment}: "));
+        let mut servers = self.words("  or without TLS ");
+        if servers.is_empty() {
+            servers = self.words(&format!("{deployment}: "));
+        }
         assert!(!servers.is_empty(), "{}", self.text);
         let admin = format!("{}_ADMIN_PASSWORD", deployment.to_uppercase());
         for (addresses, user, secret) in [

@@ -47,7 +47,7 @@ impl Feature {
         };
         let name = self.name();
         format!(
-            "[memcached.{name}]\nversion = '1.6'\n{keys}\nobserver = {{ user = '{USER}', password.env = '{PASSWORD_VARIABLE}' }}\n\
+            "[memcached.{name}]\nversion = '1.6'\nlints.open-memcached = 'allow'\n{keys}\nobserver = {{ user = '{USER}', password.env = '{PASSWORD_VARIABLE}' }}\n\
              [memcached.{name}.config]\nmemory-limit = 64\nthreads = 2\n{options}\n"
         )
     }

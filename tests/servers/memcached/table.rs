@@ -239,6 +239,17 @@ fn each_feature_works_on_a_host_as_root() {
     assert!(succeed(&renewal).contains("load the new certificate"), "{}", renewal.out);
     site.run_client(Feature::Tls, "read");
 
+    // So does a reload of the unit, but not with the key of another certificate.
+    let host = &site.hosts.hosts[0];
+    let reload = "systemctl reload 'memcached-tls-*.service' >/dev/null 2>&1 && echo loaded || echo refused";
+    site.certificates.renew();
+    host.write("/etc/memcached/cert.pem", &fs::read_to_string(site.certificates.cert()).unwrap());
+    assert_eq!(host.run(reload).trim(), "refused");
+    site.run_client(Feature::Tls, "read");
+    site.install_certificate();
+    assert_eq!(host.run(reload).trim(), "loaded");
+    site.run_client(Feature::Tls, "read");
+
     // With `memory-file`, the item survives a restart.
     let restarts =
         site.run(&spec.replace("threads = 2", "threads = 3"), &["apply", "--yes", "--accept=data-loss"]);

@@ -416,6 +416,7 @@ fn a_loading_server_is_alive_but_not_ready_as_root() {
 fn memcached_runs_with_each_feature_as_root() {
     let certificates = Certificates::generate().issue(Terms::lasting());
     let files = TempDir::with_prefix("cachewright-").unwrap();
+    set_mode(files.path(), 0o755);
     for (name, bytes) in [
         ("cert.pem", std::fs::read(certificates.cert()).unwrap()),
         ("key.pem", std::fs::read(certificates.key()).unwrap()),
@@ -440,6 +441,25 @@ fn memcached_runs_with_each_feature_as_root() {
         let address = format!("{}:11211", addresses[&service(feature)]);
         feature.run_client("store", &address, &certificates.ca_cert(), PASSWORD);
     }
+
+    // A renewed certificate is only loaded together with its key, and the item stays.
+    let tls_address = format!("{}:11211", addresses[&service(Feature::Tls)]);
+    let served = || {
+        let client = format!("openssl s_client -connect {tls_address} </dev/null 2>/dev/null | openssl x509");
+        capture(Command::new("sh").args(["-c", &client])).out
+    };
+    let before = served();
+    certificates.renew();
+    for (name, source, line, is_loaded) in [
+        ("cert.pem", certificates.cert(), "the old certificate stays in use", false),
+        ("key.pem", certificates.key(), "loading the renewed certificate", true),
+    ] {
+        write(&files.path().join(name), &std::fs::read(source).unwrap(), 0o644);
+        until(line, || project.run(&["logs", "tls-0"]).contains(line));
+        Feature::Tls.run_client("read", &tls_address, &certificates.ca_cert(), PASSWORD);
+        assert_eq!(served() != before, is_loaded);
+    }
+
     let path = project.dir.path().join("cachewright.toml");
     expect_drift_and_analyze(
         &std::fs::read_to_string(&path).unwrap(),

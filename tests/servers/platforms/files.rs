@@ -35,9 +35,10 @@ impl<'a> Project<'a> {
     /// `keys` follow the version of the deployment `cache`, which saves snapshots unless they say otherwise.
     pub(super) fn new(server: &'a Server, keys: &str) -> Self {
         let team = Team::empty();
+        let disk = if server.engine == Engine::Memcached { "" } else { "appendonly = false" };
         team.write(
             "cachewright.toml",
-            &format!("profiles.disk.config.appendonly = false\n[{}.cache]\nversion = '{}'\nprofiles = ['disk']\n{keys}\n", server.engine.name(), server.minor()),
+            &format!("profiles.disk.config = {{ {disk} }}\n[{}.cache]\nversion = '{}'\nprofiles = ['disk']\n{keys}\n", server.engine.name(), server.minor()),
         );
         Project { running: Vec::new(), team, server }
     }
@@ -64,11 +65,16 @@ impl<'a> Project<'a> {
         }
     }
 
-    fn spawn(&mut self, command: &str) {
+    pub(super) fn spawn(&mut self, command: &str) {
         let (preparation, server) = command.split_once(" && ").unwrap_or((":", command));
         // With plain files, the server's locale is up to the user.
         let script = format!("export LC_ALL=C; {preparation}; exec {server}");
         self.running.push(Background::start(&mut self.shell(&script)));
+    }
+
+    /// Kills all servers.
+    pub(super) fn crash(&mut self) {
+        self.running.clear();
     }
 
     /// Renders the spec, runs the printed commands, and waits until `drift` is clean.
@@ -94,7 +100,7 @@ impl<'a> Project<'a> {
     }
 }
 
-fn host_list(ports: &[Port]) -> String {
+pub(super) fn host_list(ports: &[Port]) -> String {
     format!("{:?}", ports.iter().map(|port| format!("127.0.0.1:{}", port.number())).collect::<Vec<_>>())
 }
 
@@ -181,8 +187,8 @@ fn a_risky_change_gets_its_numbers_and_a_command_that_does_no_harm() {
     assert_eq!(project.run(&format!("cli -p {port} EXISTS large"), 0), "1\n");
 }
 
-/// Installs new files as a configuration tool does that knows nothing of roles: on one server after the other, each as soon
-/// as the last one runs again.
+/// Installs new files as a configuration tool does that knows nothing of roles: on one server after the other, and then
+/// runs bootstrap.sh.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_roll_out_after_a_failover_loses_no_write() {
@@ -216,7 +222,7 @@ fn a_roll_out_after_a_failover_loses_no_write() {
         project.start();
         // Redis 6.0 cannot hold writes during a switchover. Nobody writes yet.
         let failover = format!("cachewright failover cache --to 127.0.0.1-{} --yes", ports[1]);
-        project.run(&format!("{failover} --accept data-loss"), 0);
+        project.run(&format!("{failover} --accept data-loss,downtime"), 0);
         let mut writer = StockWriter::start(&json!({
             "sentinels": ports[3..].iter().map(|port| ("127.0.0.1", port)).collect::<Vec<_>>(),
             "name": "cache",
@@ -240,6 +246,7 @@ fn a_roll_out_after_a_failover_loses_no_write() {
             project.run(&format!("cp new/{file} out/{file}"), 0);
             project.spawn(&format!("{engine}-server out/{file}"));
             project.wait_for(&format!("{cli} PING | grep PONG"));
+            project.wait_for(&format!("REDISCLI_AUTH=$PW new/cache/bootstrap.sh {options}"));
             writer.assert_nothing_lost();
         }
         project.wait_for("cachewright drift");

@@ -6,9 +6,10 @@ use cachewright_test_servers::servers::{Engine, Servers};
 use crate::support::cli::run_in;
 
 fn spec(platform: &str, policy: &str, port: u16) -> String {
+    let persistence = if platform == "hosts" { ", appendonly = false" } else { "" };
     format!(
         "format = 1\nname = 'test'\nhosts.a.address = '127.0.0.1'\n[redis.cache]\nversion = '7.0'\ntopology = 'standalone'\n\
-         hosts = ['a']\nport = {port}\nplatform = '{platform}'\nconfig = {{ maxmemory = '100mb', maxmemory-policy = '{policy}' }}\n\
+         hosts = ['a']\nport = {port}\nplatform = '{platform}'\nconfig = {{ maxmemory = '100mb', maxmemory-policy = '{policy}'{persistence} }}\n\
          managed = {{ endpoint = '127.0.0.1', tls = false, node-type = 'cache.t4g.micro' }}\n"
     )
 }

@@ -3,6 +3,7 @@
 
 mod ansible;
 mod compose;
+mod defaults;
 mod files;
 mod hidden_settings;
 mod imported;
@@ -12,6 +13,7 @@ mod object_store;
 mod proxy;
 mod redis_cloud;
 mod redis_enterprise;
+mod starters;
 mod stock_writer;
 mod terraform;
 mod year;
@@ -50,6 +52,13 @@ fn render_example(dir: &Path, platform: &str) {
     render(dir, repo_path(&format!("examples/platforms/{platform}.toml")).to_str().unwrap());
 }
 
+/// The spec in the README whose block has this text.
+fn readme_spec(text: &str) -> String {
+    let readme = std::fs::read_to_string(repo_path("README.md")).unwrap();
+    let mut blocks = readme.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap());
+    blocks.find(|block| block.contains(text)).unwrap().to_owned()
+}
+
 /// Replaces the official image from this repository in a rendered file.
 fn use_image(file: &Path, repository: &str, image: &str) {
     let text = std::fs::read_to_string(file).unwrap();
@@ -63,7 +72,9 @@ fn spec(platform: &str, topology: Topology, server: &Server, image: &str) -> Str
     let version = server.minor();
     let common = format!("version = '{version}'\ncontainer.image = '{image}'");
     let topology = match topology {
-        Topology::Cluster => "topology = 'cluster'\nshards = 3\nreplicas = 1".to_owned(),
+        Topology::Cluster => {
+            "topology = 'cluster'\nshards = 3\nreplicas = 1\nlints.open-cluster-bus = 'allow'".to_owned()
+        }
         Topology::Sentinel => format!(
             "topology = 'sentinel'\nreplicas = 2\nsentinel = {{ set = 'main', quorum = 2, down-after-milliseconds = 10000 }}\n\
              [sentinels.main]\n{common}\nauth = {{ user = 'sentinel', password.env = 'SENTINEL_PASSWORD' }}"

@@ -226,7 +226,7 @@ fn the_proxy_runs_on_plain_files_on_redis_6_0() {
     let spec = format!(
         "platform = 'files'\nhosts.a.address = 'localhost'\nlints.reinterpreted-value = 'allow'\n\
          [sentinels.main]\nversion = '6.0'\nhosts = ['a:{sentinel}']\nconfig.requirepass.env = 'CLIENTS'\n\
-         [redis.cache]\nversion = '6.0'\ntopology = 'sentinel'\nsurvives = 'nothing'\n\
+         [redis.cache]\nversion = '6.0'\ntopology = 'sentinel'\nsurvives = 'nothing'\nconfig.appendonly = false\n\
          initial-primary = 'a:{primary}'\nreplicas = ['a:{replica}']\n\
          sentinel = {{ set = 'main', quorum = 1, proxy = {{ password.env = 'PROXY', port = {proxy} }} }}"
     );

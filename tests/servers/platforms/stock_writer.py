@@ -4,6 +4,7 @@ usage: stock_writer.py SETTINGS
 
 SETTINGS is JSON with the keyword arguments of the connections to each `server`. For a cluster, it has some `nodes`.
 For Sentinel, it has `sentinels`, `name`, and the keyword arguments for each `sentinel`. Otherwise `server` has the host and the port.
+Its keys begin with `prefix`, if there is one.
 
 For each line of input, it waits for 20 more writes. Then it prints when each write that is newly found to be lost was
 acknowledged, as JSON, in seconds since 1970.
@@ -19,10 +20,10 @@ from redis import Redis, RedisError, Sentinel
 from redis.cluster import ClusterNode, RedisCluster
 from redis.exceptions import RedisClusterException
 
-# Enough for every shard of a small cluster.
-KEYS = [f"written:{number}" for number in range(10)]
-ERRORS = (RedisError, RedisClusterException)
 settings = json.loads(sys.argv[1])
+# Enough for every shard of a small cluster.
+KEYS = [f"{settings.get('prefix', '')}written:{number}" for number in range(10)]
+ERRORS = (RedisError, RedisClusterException)
 acknowledged = {}
 last_error = None
 

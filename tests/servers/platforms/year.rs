@@ -91,6 +91,13 @@ fn start_writers(fleet: &dyn Fleet, ca_cert: &str) -> [StockWriter; 2] {
     .map(|settings| StockWriter::start(&settings))
 }
 
+/// After a crash, `drift` names the data of the old primary until a person has looked at it.
+fn only_names_data_set_aside(drift: &Run) -> bool {
+    let text = drift.out.split_whitespace().collect::<Vec<_>>().join(" ");
+    let count = text.matches("Its data was set aside").count();
+    drift.code == Some(1) && text.contains(&format!(" nodes: {count} difference"))
+}
+
 /// `files` are the certificates that the fleet has started with. They are for `names`, and were issued at `issued`.
 pub(super) fn live_through(fleet: &dyn Fleet, files: &Certificates, names: &'static str, issued: Instant) {
     let step = |name: &str| println!("{:>3} s: {name}", issued.elapsed().as_secs());
@@ -101,7 +108,7 @@ pub(super) fn live_through(fleet: &dyn Fleet, files: &Certificates, names: &'sta
             *last.lock().unwrap() = run.combined_output();
             // Asking all servers without a pause would slow them down.
             std::thread::sleep(Duration::from_secs(2));
-            (run.code == Some(0)).then_some(())
+            (run.code == Some(0) || only_names_data_set_aside(&run)).then_some(())
         });
         writers.iter_mut().for_each(StockWriter::assert_nothing_lost);
         assert!(is_clean.is_some(), "{}", last.lock().unwrap());
@@ -281,6 +288,18 @@ fn broken_certificates_and_a_late_primary_lose_nothing_as_root() {
     let fleet = install_on_hosts(TestHosts::with_debian_packages(3), &files);
     let [first, second, third] = &fleet.all.hosts[..] else { unreachable!() };
 
+    // The host's own CA file may be among the broken ones.
+    first.write("/etc/good-ca.pem", &std::fs::read_to_string(files.ca_cert()).unwrap());
+    let cli = format!("REDISCLI_AUTH={PASSWORD} redis-cli --tls --cacert /etc/good-ca.pem --user admin");
+    let expect_refusal = || {
+        let drift = fleet.drift(&files.ca_cert());
+        assert!(
+            drift.code == Some(1) && drift.out.contains("the renewed TLS files"),
+            "{}",
+            drift.combined_output()
+        );
+    };
+
     let expired = Terms { valid_until: Some(OffsetDateTime::now_utc() - LIFETIME), ..good };
     let wrong_key = Hosts::install_script(&files.issue(good))
         + &format!("cat >/etc/tls/key.pem <<END\n{}END", std::fs::read_to_string(files.key()).unwrap());
@@ -297,18 +316,32 @@ fn broken_certificates_and_a_late_primary_lose_nothing_as_root() {
             assert!(!first.try_run(&format!("systemctl reload {unit}")).status.success(), "{unit}: {reason}");
             until(reason, || first.run(&format!("journalctl -u {unit} -n 10")).contains(reason));
         }
-        assert_eq!(fleet.drift(&files.ca_cert()).code, Some(0), "{reason}");
+        expect_refusal();
     }
+    // A restart does not load the refused files either.
+    first.run("systemctl restart redis-cache-6379 redis-sentinel-main-26379");
+    until("h1 has synced", || first.try_run(&format!("{cli} INFO | grep link_status:up")).status.success());
+    expect_refusal();
     first.run(&(Hosts::install_script(&files) + "systemctl reload 'redis-*-[0-9]*.service'"));
+    until("no drift", || fleet.drift(&files.ca_cert()).code == Some(0));
+    let ssh_config = fleet.all.ssh_config();
+    let run = fleet.cachewright(&[
+        "failover",
+        "cache",
+        "--to=h1",
+        "--yes",
+        "--ssh-config",
+        ssh_config.to_str().unwrap(),
+    ]);
+    assert_eq!(run.code, Some(0), "{}", run.combined_output());
 
-    let cli = format!("REDISCLI_AUTH={PASSWORD} redis-cli --tls --cacert /etc/tls/ca.pem --user admin");
     let replicas = [second, third];
     // An empty replica would never be promoted.
     first.run(&format!("{cli} SET everywhere 1"));
     for host in replicas {
         host.run("systemctl stop redis-cache-6379");
     }
-    first.run(&format!("{cli} SET only-on-h1 1 && systemctl stop redis-cache-6379"));
+    first.run(&format!("{cli} CONFIG SET min-replicas-to-write 0 && {cli} SET only-on-h1 1 && systemctl stop redis-cache-6379"));
     for host in replicas {
         host.run("systemctl start redis-cache-6379");
     }

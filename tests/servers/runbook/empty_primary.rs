@@ -16,8 +16,10 @@ fn an_empty_primary_waits_for_its_successor() {
     in_parallel(Servers::get_each(&[(Engine::Redis, "6.0"), (Engine::Valkey, "9.1")]), |server| {
         let mut testbed = Testbed::new(server);
         // Redis 6.0 saves nothing by default, so a snapshot that it has is old.
-        testbed
-            .roll_out(&format!("{SPEC}{}", if server.engine == Engine::Redis { "" } else { "save = []\n" }));
+        testbed.roll_out(&format!(
+            "{SPEC}{}",
+            if server.engine == Engine::Redis { "appendonly = false\n" } else { "save = []\n" }
+        ));
         testbed.write_secrets(&[]);
         testbed.start_all(SERVERS, &HOSTS);
         let primary = testbed.node(SERVERS, "a");

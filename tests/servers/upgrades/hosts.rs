@@ -8,7 +8,7 @@ use crate::support::site::{Site, Spec, TlsPorts, Topology};
 
 /// `failover` has the arguments of a switchover, because few fleets still have their first primaries.
 fn assert_upgrade_loses_nothing(spec: Spec, failover: &[&str]) {
-    let mut site = Site::on_hosts(Spec { persists: true, ..spec }, 3);
+    let mut site = Site::on_hosts(Spec { states_persistence: false, ..spec }, 3);
     site.program = tool_path("released/bin/cachewright");
     site.apply("");
     let writer = site.writer();
@@ -16,8 +16,11 @@ fn assert_upgrade_loses_nothing(spec: Spec, failover: &[&str]) {
 
     // A risk that an unchanged spec needs here belongs in CHANGELOG.md.
     site.program = BINARY.into();
-    site.apply("");
+    site.apply("downtime,lockout");
     writer.wait_for_round();
+    for primary in site.primaries() {
+        assert_eq!(site.info(&primary, "aof_enabled"), "1");
+    }
 
     // Every server stops and starts once, on the working files and the data that it had.
     site.succeed(&["apply", "--yes", "--restart"]);

@@ -19,6 +19,7 @@ platform = "hosts"
 templates = "templates"
 artifacts.data = { template = "data.j2", per = "node", path = "data.json" }
 hosts = { a.address = "10.0.0.1", b.address = "10.0.0.2", c.address = "10.0.0.3" }
+profiles.small.config.maxmemory = "32mb"
 keyspaces.profile = { deployment = "cache", key = "user:{id:int}", ttl = "1h", entries = 10, value-size = "1kb" }
 
 [redis.cache]
@@ -50,8 +51,9 @@ replicas = 0
 survives = "nothing"
 replication.password.env = "CATALOG"
 tls = { cert-file = "/tls/cert.pem", key-file = "/tls/key.pem", ca-cert-file = "/tls/ca.pem" }
+profiles = ["small"]
 """
-MEMCACHED = '[memcached.pages]\nversion = "1.6"\nhosts = ["a"]\n'
+MEMCACHED = '[memcached.pages]\nversion = "1.6"\nhosts = ["a"]\nconfig.listen = "127.0.0.1"\n'
 DIRECT = """\
 format = 1
 name = "direct"

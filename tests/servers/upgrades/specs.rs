@@ -32,12 +32,27 @@ fn succeed(dir: &Path, args: &[&str]) {
 
 /// The steps of CHANGELOG.md. A spec that needs one is refused until then.
 fn migrate(dir: &Path) {
-    for spec in ["specs/imported.toml", "specs/modules.toml"] {
-        assert_eq!(run_in(dir, &["render", spec, "-o", "refused"]).code, Some(2));
+    const OPEN_MEMCACHED: &str = "[memcached.fragments.lints]\nopen-memcached = 'allow'";
+    const ADDITIONS: [(&str, &str); 9] = [
+        ("cluster.toml", "[redis.catalog.lints]\nopen-cluster-bus = 'allow'"),
+        ("examples/platforms/files.toml", "[redis.catalog]\ndata-dir = '/var/lib/redis'"),
+        ("examples/platforms/hosts.toml", OPEN_MEMCACHED),
+        ("examples/platforms/kubernetes.toml", OPEN_MEMCACHED),
+        ("examples/shop/production.toml", OPEN_MEMCACHED),
+        ("examples/shop/staging.toml", OPEN_MEMCACHED),
+        ("examples/templates/shop.toml", OPEN_MEMCACHED),
+        ("memcached.toml", OPEN_MEMCACHED),
+        ("modules.toml", "config.appendonly = false"),
+    ];
+    let dir = &dir.join("specs");
+    for spec in ADDITIONS.map(|(spec, _)| spec).into_iter().chain(["imported.toml"]) {
+        assert_eq!(run_in(dir, &["render", spec, "-o", "../refused"]).code, Some(2), "{spec}");
     }
-    succeed(dir, &["check", "--fix", "specs/imported.toml"]);
-    let path = dir.join("specs/modules.toml");
-    fs::write(&path, fs::read_to_string(&path).unwrap().replace("build.modules", "modules")).unwrap();
+    succeed(dir, &["check", "--fix", "imported.toml"]);
+    for (spec, lines) in ADDITIONS {
+        let text = fs::read_to_string(dir.join(spec)).unwrap().replace("build.modules", "modules");
+        fs::write(dir.join(spec), format!("{text}\n{lines}\n")).unwrap();
+    }
 }
 
 /// What a spec means: the lines of its rendered files, without our own programs, comments and checksums.
@@ -123,7 +138,7 @@ fn each_entry_of_a_learn_file_reaches_the_catalog() {
 
 #[test]
 fn passwords_are_renamed_in_every_layer() {
-    let base = "[redis.s]\nversion = '7.4'\nusers.admin = { passwords.env = 'A', rules = '~* +@all' }\n\
+    let base = "[redis.s]\nversion = '7.4'\npurpose = 'cache'\nusers.admin = { passwords.env = 'A', rules = '~* +@all' }\n\
         users.web = { passwords = [{ env = 'B' }, { file = '/passwords.txt' }], rules = '~* +get' }\n\
         users.job = { passwords.env = 'C', rules = '~* +get' }\n";
     let top = "extends = ['base.toml']\n[redis.s]\nusers.admin.passwords.env = 'D'\nusers.web.password.env = 'E'\n\

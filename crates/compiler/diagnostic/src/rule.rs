@@ -161,6 +161,8 @@ pub enum Tag {
     Typo,
     /// Something that the input needs is not there: a key, a definition, a file or a program.
     Missing,
+    /// The spec lacks a statement that only its author can make. Most short specs do.
+    Unstated,
     /// The key does not belong in this table, and may belong in another.
     WrongTable,
     /// The setting follows from other keys of the spec.

@@ -16,6 +16,7 @@
 mod backups;
 pub mod baseline;
 mod placement;
+mod proxies;
 pub mod report;
 mod rules;
 mod totals;
@@ -100,6 +101,7 @@ pub fn detect<'m>(
         nodes.push(NodeReport::new(node, None, outcome));
     }
     backups::add_changes(model, access, &states, &mut nodes);
+    proxies::add_changes(model, &mut nodes);
 
     let baseline_warnings = match baseline {
         Some(baseline) => baseline.apply(model, &mut nodes, today),

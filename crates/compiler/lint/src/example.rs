@@ -3,15 +3,12 @@
 //! The last `toml` block of a page is a spec that violates the rule, and the last `diff` block is the fix. A rule for
 //! existing servers has a `yaml`, `ini` or `conf` block instead of the spec.
 
-use cachewright_diagnostic::{Diagnostics, Rule};
-
-/// These rules report what a spec leaves out, and so most short specs.
-const OMISSIONS: [&str; 3] = ["open-memcached", "unstated-memory-limit", "unstated-persistence"];
+use cachewright_diagnostic::{Diagnostics, Rule, Tag};
 
 /// Removes the findings of the rules about omissions, except for the rule that an example is about. The example can then show only
 /// what matters for its own rule.
 pub fn ignore_omissions(diagnostics: &mut Diagnostics, subject: Option<&Rule>) {
-    diagnostics.retain_mut(|found| Some(found.rule) == subject || !OMISSIONS.contains(&found.rule.name));
+    diagnostics.retain_mut(|found| Some(found.rule) == subject || !found.rule.has_tag(Tag::Unstated));
 }
 
 /// The files on a rule's page.

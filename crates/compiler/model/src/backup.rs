@@ -52,6 +52,8 @@ pub struct Backup {
     pub user_password: Option<Spanned<SecretRef>>,
     /// `None` if the repository is a directory, or if the machine has a role that lets it use the bucket.
     pub access_key: Option<AccessKey>,
+    /// Whether the repository may be on the file system of the data.
+    pub allows_same_disk: bool,
     /// The span of the `backup` table.
     pub span: Span,
 }

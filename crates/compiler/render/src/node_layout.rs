@@ -17,6 +17,7 @@ use cachewright_servers::text::Unrepresentable;
 
 use super::bytes::sha256_hex;
 use super::node_dirs::node_dirs;
+use super::scripts::memcached_reloads;
 use super::sentinel_conf;
 use super::server_conf::conf_file_name;
 use super::unit_dirs::{UnitDirs, normalize, parent};
@@ -142,7 +143,7 @@ pub fn certificate_paths(node: &AnyNode<'_>) -> Vec<(CertificateRole, String)> {
     paths
 }
 
-/// Whether the node has certificates that its scripts can reload. A memcached has no scripts.
+/// Whether the node has certificates that start.sh can reload, which does not run memcached.
 pub fn has_certificates(node: &AnyNode<'_>) -> bool {
     !node.deployment.is_memcached() && node.tls().is_some() && !certificate_paths(node).is_empty()
 }
@@ -150,11 +151,14 @@ pub fn has_certificates(node: &AnyNode<'_>) -> bool {
 /// The directories of a node's certificates and keys. A container mounts them whole, because a mounted file keeps its
 /// old content when it is replaced.
 pub fn certificate_dirs(node: &AnyNode<'_>) -> BTreeSet<String> {
-    if !has_certificates(node) {
-        return BTreeSet::new();
-    }
-    let settings = [TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE];
-    let paths = settings.into_iter().filter_map(|name| path_setting(node, name));
+    let settings: &[&str] = if has_certificates(node) {
+        &[TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE]
+    } else if memcached_reloads(node) {
+        &[SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY]
+    } else {
+        &[]
+    };
+    let paths = settings.iter().filter_map(|name| path_setting(node, name));
     paths.filter(|path| path.starts_with('/')).map(parent).collect()
 }
 

@@ -17,6 +17,9 @@ use super::node_layout::has_certificates;
 /// The directory of the scripts in the output.
 pub const DIR: &str = "scripts";
 
+/// What container-memcached.sh adds to `listen`.
+pub const MEMCACHED_RELOAD_LISTENER: &str = "notls:127.0.0.1:21211";
+
 /// A plain script, which is the same for every spec.
 #[derive(Debug, Clone, Copy)]
 pub struct Script {
@@ -41,6 +44,7 @@ scripts! {
     CONTAINER = "container";
     CONTAINER_CERTIFICATES = "container-certificates";
     CONTAINER_CLUSTER = "container-cluster";
+    CONTAINER_MEMCACHED = "container-memcached";
     CONTAINER_NAMESPACE = "container-namespace";
     CONTAINER_PEERS = "container-peers";
     CONTAINER_REPLICATED = "container-replicated";
@@ -100,7 +104,8 @@ pub fn names(parts: &[Script]) -> String {
 /// All scripts that a node runs.
 pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     if node.kind() == NodeKind::Memcached {
-        return if memcached_reloads(node) { vec![MEMCACHED_RELOAD] } else { Vec::new() };
+        let script = if node.platform().has_containers() { CONTAINER_MEMCACHED } else { MEMCACHED_RELOAD };
+        return Vec::from_iter(memcached_reloads(node).then_some(script));
     }
     let mut scripts = vec![COMMON, START, TOOLS];
     scripts.extend(start_parts(model, node));
@@ -123,11 +128,12 @@ pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     scripts
 }
 
-/// Whether the unit of a memcached loads a renewed certificate. The command for that is only in the text protocol.
+/// Whether the unit or the container of a memcached loads a renewed certificate. The command for that is only in the text protocol.
 pub fn memcached_reloads(node: &AnyNode<'_>) -> bool {
     let is_binary = node.setting(ENABLE_SASL).is_some()
         || node.setting(PROTOCOL).is_some_and(|protocol| protocol.first_arg() == Some("binary"));
-    node.platform().has_units() && node.setting(ENABLE_SSL).is_some() && !is_binary
+    let runs_scripts = node.platform().has_units() || node.platform().has_containers();
+    runs_scripts && node.setting(ENABLE_SSL).is_some() && !is_binary
 }
 
 /// The scripts that start.sh sources, in order.
@@ -136,12 +142,9 @@ pub(super) fn start_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     let mut parts = secret_parts(model, node);
     let may_persist = node.config().and_then(|config| config.persists()) != Some(false);
     // A server may find data files at its start if it saves them, if it gets a snapshot from a peer, or if an earlier
-    // server left some: on its host, or in the volume of a cache.
-    let may_have_data = node.deployment.is_server()
-        && (is_on_host
-            || node.deployment.has_peers()
-            || may_persist
-            || node.deployment.is_cache_node(node.node));
+    // server left some on its host.
+    let may_have_data =
+        node.deployment.is_server() && (is_on_host || node.deployment.has_peers() || may_persist);
     if is_on_host || may_have_data {
         parts.push(DATA_DIR);
     }

@@ -18,9 +18,9 @@ const CUT_OVER: &str = "then point the clients to the new primary, stop the old 
                         with those of the old primary: see `cachewright explain moving-in`";
 const CLUSTER_MAP: &str = "the cluster map changes, so clients must refresh their topology. Lettuce 6 does not by \
                            default, and can keep failing: see `cachewright explain connect`";
-pub(super) const REMOVED_PASSWORD: &str = "open connections stay logged in, so a client that still has the old \
-                                           password only fails when it reconnects, perhaps days later: see \
-                                           `cachewright explain secrets#rotating-passwords`";
+pub(super) const REMOVED_PASSWORD: &str = "this closes the user's connections, so that no one stays logged in with \
+                                           the old password. Its clients must reconnect: see `cachewright explain \
+                                           secrets#rotating-passwords`";
 
 /// `group` is the state before its `steps`.
 pub(super) fn add_notes(group: &Group, goal: &Goal, steps: &mut [&mut Step]) {

@@ -16,6 +16,7 @@ const SUBJECT_ALT_NAMES: &str = "IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3,IP:127.0
 /// What a certificate is valid for. The default works for servers on loopback and for their clients.
 #[derive(Debug, Clone, Copy)]
 pub struct Terms {
+    pub common_name: &'static str,
     /// The value of `subjectAltName`.
     pub names: &'static str,
     /// The value of `extendedKeyUsage`.
@@ -29,6 +30,7 @@ pub struct Terms {
 impl Default for Terms {
     fn default() -> Self {
         Terms {
+            common_name: "server",
             names: SUBJECT_ALT_NAMES,
             usage: "serverAuth,clientAuth",
             valid_until: None,
@@ -75,10 +77,10 @@ impl Certificates {
         self.renew_with(Terms::default());
     }
 
-    pub fn renew_with(&self, Terms { names, usage, valid_until, valid_from }: Terms) {
+    pub fn renew_with(&self, Terms { common_name, names, usage, valid_until, valid_from }: Terms) {
         let path = |name| self.path(name);
         self.openssl(&format!(
-            "req {NEW_KEY_ARGS} -subj /CN=server -keyout {} -out {}",
+            "req {NEW_KEY_ARGS} -subj /CN={common_name} -keyout {} -out {}",
             path("key.pem"),
             path("request.pem")
         ));

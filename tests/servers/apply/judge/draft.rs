@@ -88,7 +88,9 @@ impl Draft {
             Shape::Shards => {
                 json!({ "topology": "cluster", "hosts": HOSTS[..4], "shards": 4, "replicas": 0 })
             }
-            Shape::Memcached => json!({ "hosts": ["h1", "h2"], "config": { "memory-limit": 32 } }),
+            Shape::Memcached => {
+                json!({ "hosts": ["h1", "h2"], "config": { "memory-limit": 32 }, "lints": { "open-memcached": "allow" } })
+            }
         };
         cache["version"] = json!(server.version.to_string());
         root[server.engine.name()]["cache"] = cache;

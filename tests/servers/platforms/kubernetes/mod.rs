@@ -7,6 +7,7 @@
 mod cluster;
 mod moving_data;
 mod proxy;
+mod readme;
 mod release;
 mod year;
 
@@ -132,11 +133,12 @@ fn renewed_secret() {
         // A change of the pod makes the kubelet update its volumes at once.
         release.kubectl(&format!("annotate --overwrite pod cache-0 renewal={number}"));
         release.wait_for_output("logs cache-0", log);
-        assert!(drift().starts_with("no drift") && !drift().contains("expires"), "{}", drift());
     };
     renew(1, Terms::lasting(), "loading the renewed certificate");
+    assert!(drift().starts_with("no drift") && !drift().contains("expires"), "{}", drift());
     let valid_until = Some(time::OffsetDateTime::now_utc() - time::Duration::days(1));
     renew(2, Terms { valid_until, ..Terms::default() }, "the old certificate stays in use");
+    assert!(drift().contains("the renewed TLS files were refused"), "{}", drift());
     release.exec("cache-0", "sh /tmp/cachewright/container.sh ready");
     assert_eq!(release.kubectl("get pod cache-0 --output=jsonpath={.status..restartCount}"), "0");
 }

@@ -4,9 +4,10 @@ use cachewright_diagnostic::Span;
 use cachewright_live::Identity;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, ServerConfig};
+use cachewright_render::scripts::MEMCACHED_RELOAD_LISTENER;
 use cachewright_servers::catalog::{Target, VersionRange};
 use cachewright_servers::names::{
-    CLUSTER_ANNOUNCE_IP, DAEMONIZE, DIR, PIDFILE, SENTINEL_PASS, SENTINEL_USER, SUPERVISED,
+    CLUSTER_ANNOUNCE_IP, DAEMONIZE, DIR, LISTEN, PIDFILE, SENTINEL_PASS, SENTINEL_USER, SUPERVISED,
 };
 
 use super::notices;
@@ -55,9 +56,9 @@ pub(super) fn compare(
     withhold_login_commands(&mut changes, node);
     notices::explain(&mut changes, running);
     tls_move::adjust(&mut changes, running, node);
-    // The address differs from the spec on purpose: container.sh sets it at each start.
+    // These addresses differ from the spec on purpose: the container's script sets them at each start.
     if node.platform().has_containers() {
-        changes.retain(|change| !change.is_setting(CLUSTER_ANNOUNCE_IP));
+        changes.retain(|change| !change.is_setting(CLUSTER_ANNOUNCE_IP) && !is_reload_listener(change));
     }
     // A sentinel's setting that has no line in the spec points at the name of the sentinel set.
     for change in &mut changes {
@@ -66,6 +67,13 @@ pub(super) fn compare(
         }
     }
     changes
+}
+
+/// Whether memcached's `listen` only differs by the address that container-memcached.sh adds.
+fn is_reload_listener(change: &Change) -> bool {
+    let declared =
+        if change.class == ChangeClass::NotInSpec { "*".to_owned() } else { change.wanted.to_string() };
+    change.is_setting(LISTEN) && change.live.to_string() == format!("{declared},{MEMCACHED_RELOAD_LISTENER}")
 }
 
 /// Names the settings that the server did not show. `None` if it showed all.

@@ -17,6 +17,7 @@ use cachewright_model::AnyNode;
 
 use super::fix::DriftFix;
 use super::{DriftReport, format_wanted_value};
+use crate::proxies;
 
 pub(super) fn render(report: &DriftReport<'_>, options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
@@ -270,6 +271,10 @@ fn write_totals(report: &DriftReport<'_>, page: &mut TerminalText, verbose: bool
         && let Some(last) = extras.last_mut()
     {
         *last += " (`--all` lists them)";
+    }
+    if report.nodes.iter().flat_map(NodeReport::differences).any(|change| change.subject == proxies::SUBJECT)
+    {
+        extras.push("proxy not compared".to_owned());
     }
     if counts.accepted_differences > 0
         && let Some(baseline) = report.baseline

@@ -7,7 +7,7 @@ use crate::memcached::MemcachedServer;
 use crate::nodes::is_reached_by_other_machines;
 use crate::rule;
 
-rule!("open-memcached", group: Security, level: Error, enabled: ByDefault, needs: Rendered & SelfManaged);
+rule!("open-memcached", group: Security, level: Error, enabled: ByDefault, needs: Rendered & SelfManaged, tag: Unstated);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let is_open = |server: &MemcachedServer<'_>| {

@@ -8,7 +8,7 @@ use cachewright_servers::names::{INCLUDE, MAXMEMORY};
 use crate::nodes::{describe_nodes, is_reached_by_other_machines, matching_nodes};
 use crate::rule;
 
-rule!("unstated-memory-limit", group: Memory, level: Error, enabled: ByDefault, needs: Rendered & SelfManaged, tag: Missing);
+rule!("unstated-memory-limit", group: Memory, level: Error, enabled: ByDefault, needs: Rendered & SelfManaged, tag: Missing & Unstated);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {

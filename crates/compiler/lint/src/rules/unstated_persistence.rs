@@ -7,7 +7,7 @@ use cachewright_servers::names::{APPENDONLY, INCLUDE, MAXMEMORY_POLICY, SAVE};
 use crate::nodes::{describe_nodes, matching_nodes};
 use crate::rule;
 
-rule!("unstated-persistence", group: Durability, level: Error, enabled: ByDefault, needs: Rendered & SelfManaged, tag: Missing);
+rule!("unstated-persistence", group: Durability, level: Error, enabled: ByDefault, needs: Rendered & SelfManaged, tag: Missing & Unstated);
 
 fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers().filter(|deployment| deployment.platform().has_plain_files()) {

@@ -37,7 +37,15 @@ pub(super) fn backup(
     if user_password.is_none() && lowering.has_raw_backup_key(deployment, "user-password") {
         return None;
     }
-    Some(Backup { policy, password: table.password.clone()?, user_password, access_key, span: table.span })
+    let allows_same_disk = table.same_disk.is_some_and(|allowed| allowed.value);
+    Some(Backup {
+        policy,
+        password: table.password.clone()?,
+        user_password,
+        access_key,
+        allows_same_disk,
+        span: table.span,
+    })
 }
 
 /// The error for a required key, at the span of the table. `None` if the key may be written but could not be read,

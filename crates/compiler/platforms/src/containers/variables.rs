@@ -12,10 +12,14 @@ use cachewright_servers::names::{CLUSTER_CONFIG_FILE, DIR, REQUIREPASS};
 
 use crate::client::{source, tls_options, uses_tls};
 
-/// Adds the file for a server or sentinel. A memcached has no config, and gets no such file.
+/// Adds the file for a server or sentinel. A memcached has no config, and only gets its script.
 pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
-    let Some(config) = node.config() else { return };
     let model = renderer.model;
+    let dir = node.group_dir();
+    let location = FileLocation { dir: &dir, node: Some(node.id()), file: "container.vars" };
+    let Some(config) = node.config() else {
+        return renderer.add_scripts(location, scripts::of_node(model, node));
+    };
     let engine = node.target().engine;
     let deployment = node.deployment;
     let mut variables = vec![
@@ -31,9 +35,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
         variables.extend(server_variables(model, deployment, node.node, &config));
     }
 
-    let dir = node.group_dir();
     let name = comment_text(&node.name());
-    let location = FileLocation { dir: &dir, node: Some(node.id()), file: "container.vars" };
     match assignments(variables.into_iter().filter(|(_, value)| !value.is_empty())) {
         Ok(lines) => {
             let text =

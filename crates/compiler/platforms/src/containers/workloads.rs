@@ -52,7 +52,7 @@ pub(crate) struct Workload {
     /// The secrets of all its pods together, for Kubernetes, where the pods share one template.
     pub secrets: Secrets,
     tls_secret: Option<String>,
-    /// Empty for memcached.
+    /// Empty for a memcached without TLS.
     pub(super) scripts: Vec<ScriptFile>,
     /// Covers the files of all its pods.
     checksum: String,

@@ -1,4 +1,4 @@
-//! The `kubectl` commands that create the Secret and apply the manifests.
+//! The `kubectl` commands that create the Secret, apply the manifests, and remove what has left the spec.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +7,14 @@ use cachewright_render::Artifact;
 use cachewright_servers::text::shell::printable_word;
 
 use crate::containers::{Workload, project_name, workloads};
+
+const PRUNED_KINDS: [&str; 5] = [
+    "apps/v1/StatefulSet",
+    "apps/v1/Deployment",
+    "batch/v1/CronJob",
+    "core/v1/Service",
+    "policy/v1/PodDisruptionBudget",
+];
 
 /// The command that creates the Secret with all passwords and files of a spec. `None` if it would be empty.
 fn secret_command(model: &Model, workloads: &[Workload], variables: BTreeSet<&str>) -> Option<String> {
@@ -51,11 +59,33 @@ pub(super) fn kubectl(model: &Model, files: &[Artifact]) -> Vec<String> {
         vec!["# The first time:".to_owned(), format!("kubectl create namespace {}", namespace(model))];
     lines.extend(secret_command(model, &workloads, variables).map(|command| guard + &command));
     lines.extend(["# Every time:".to_owned(), "kubectl apply -k out".to_owned()]);
-    if nodes.iter().any(|node| node.deployment.in_cluster()) {
+    let own =
+        format!("app.kubernetes.io/managed-by=cachewright,app.kubernetes.io/part-of={}", project_name(model));
+    let clusters: BTreeSet<String> =
+        nodes.iter().filter(|node| node.deployment.in_cluster()).map(AnyNode::group_dir).collect();
+    lines.push("# This stops what has left the spec. Volumes stay:".to_owned());
+    lines.push(prune_command(&own, &clusters));
+    if !clusters.is_empty() {
         lines.push(
-            "# Before you remove a shard, and after you add one, move the slots with `apply --no-ssh`."
+            "# That spares clusters. Before you remove a shard, and after you add one, move the slots with `apply --no-ssh`."
                 .to_owned(),
         );
     }
+    if !required.is_empty() {
+        // As a comment, because a restart empties a cache.
+        lines
+            .push("# Pods read the Secret when they start. If only a password in it has changed:".to_owned());
+        lines.push(format!(
+            "#   kubectl -n {} rollout restart statefulset,deployment -l {own}",
+            namespace(model)
+        ));
+    }
     lines
+}
+
+/// Spares the `clusters`, whose removed shards may still have slots, and config maps, which old pods still need.
+fn prune_command(own: &str, clusters: &BTreeSet<String>) -> String {
+    let spared: String = clusters.iter().flat_map(|name| [",app.kubernetes.io/instance!=", name]).collect();
+    let kinds = PRUNED_KINDS.map(|kind| format!(" \\\n      --prune-allowlist={kind}")).concat();
+    format!("kubectl apply -k out --prune -l '{own}{spared}'{kinds}")
 }

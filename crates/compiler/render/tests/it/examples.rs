@@ -96,6 +96,10 @@ fn localize(example: &str, server: &Server, extra_lines: impl Fn(&Model) -> Stri
         let name = &deployment.name.value;
         writeln!(layer, "[{engine}.{name}]\nport = {}\n{build_key}", reserve_ports(deployment.nodes.len()))
             .unwrap();
+        // The certificates of an example do not exist here.
+        if deployment.tls.is_some() {
+            layer.push_str("unset = [\"tls\"]\n");
+        }
         if !deployment.users.is_empty() {
             writeln!(layer, "{}", admin_table(deployment)).unwrap();
         }

@@ -360,7 +360,7 @@ fn systemd_understands_every_unit() {
 /// Replaces the binaries in a unit with /bin/true, because systemd-analyze checks that they exist.
 fn with_stub_binaries(unit: &str) -> String {
     let line = |line: &str| match line.split_once('=') {
-        Some((key, command)) if key.starts_with("ExecStart") => match command.split_once(' ') {
+        Some((key, command)) if key.starts_with("Exec") => match command.split_once(' ') {
             Some((_, arguments)) => format!("{key}=/bin/true {arguments}\n"),
             None => format!("{key}=/bin/true\n"),
         },

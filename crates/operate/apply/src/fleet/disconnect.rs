@@ -18,6 +18,7 @@ use super::command::{Words, words};
 use super::error::StepError;
 use super::poll::poll;
 use crate::Console;
+use crate::client_name::client_name;
 
 /// The type `pubsub` includes sharded subscribers and those with RESP3.
 pub(crate) const KILL_SUBSCRIBERS: [&str; 4] = ["CLIENT", "KILL", "TYPE", "pubsub"];
@@ -31,6 +32,25 @@ const ABORT_AFTER: Duration = Duration::from_millis(2500);
 /// events.
 pub(crate) fn kill_clients() -> Vec<Words> {
     vec![words(&["CLIENT", "KILL", "TYPE", "normal"]), words(&KILL_SUBSCRIBERS)]
+}
+
+/// The commands that close the connections of these users. They spare this run, whose connections are its claim on the
+/// server, and the links of replication, without which a primary may refuse writes.
+pub(crate) fn log_out(server: &mut RedisClient, users: &[&str]) -> Result<Vec<Words>, ClientError> {
+    if users.is_empty() {
+        return Ok(Vec::new());
+    }
+    let own_name = client_name();
+    let mut commands = Vec::new();
+    for kind in ["normal", "pubsub"] {
+        for line in server.query_strings(&["CLIENT", "LIST", "TYPE", kind])?.concat().lines() {
+            let field = |key: &str| line.split(' ').find_map(|field| field.strip_prefix(key));
+            if field("user=").is_some_and(|user| users.contains(&user)) && field("name=") != Some(&own_name) {
+                commands.extend(field("id=").map(|id| words(&["CLIENT", "KILL", "ID", id])));
+            }
+        }
+    }
+    Ok(commands)
 }
 
 pub(super) fn closes_connections(command: &Words) -> bool {

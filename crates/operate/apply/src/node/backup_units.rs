@@ -19,7 +19,7 @@ const CHECK_HOST: &str = r#"command -v restic >/dev/null || echo 'restic is miss
 id "$4" >/dev/null 2>&1 ||
     echo "backups need a system user of their own: create it with \`sudo useradd --system --user-group --shell /usr/sbin/nologin $4\`"
 [ -z "$3" ] || [ -e "$3" ] || id "$4" >/dev/null 2>&1 ||
-    echo "backups need the directory $3: mount a shared one, or keep only the backups of this host there: after the user, create it with \`sudo install -d -m 700 -o $4 -g $4 $3\`"
+    echo "backups need the directory $3: mount a shared one or another disk there, and after the user, run \`sudo install -d -m 700 -o $4 -g $4 $3\`"
 [ ! -e "$3" ] || id "$4" >/dev/null 2>&1 ||
     echo "the new user $4 must be able to write to $3: if the directory is only for these backups, run \`sudo chown $4: $3\`"
 can_change() {
@@ -35,10 +35,17 @@ can_change() {
 
 /// Runs as the repository's user. The argument is the repository's directory.
 const CHECK_DIRECTORY: &str = r#"if [ ! -e "$1" ]; then
-    echo "backups need the directory $1: mount a shared one, or keep only the backups of this host there: create it with \`sudo install -d -m 700 -o $(id -un) -g $(id -gn) $1\`"
+    echo "backups need the directory $1: mount a shared one or another disk there, and run \`sudo install -d -m 700 -o $(id -un) -g $(id -gn) $1\`"
 elif [ ! -w "$1/." ]; then
     echo "$(id -un) cannot write backups to $1: if the directory is only for these backups, run \`sudo chown $(id -un): $1\`. On a shared file system, that user needs the same ID on all hosts"
 fi"#;
+
+/// The arguments are the repository's directory and that of the data. Either may not exist yet.
+const CHECK_DISK: &str = r#"device() {
+    until stat -L -c %d "$1/" 2>/dev/null || [ -z "$1" ]; do set -- "${1%/*}"; done
+}
+[ "$(device "$1")" != "$(device "$2")" ] ||
+    echo "$1 is on the same file system as the data, so the backups would be lost with it: mount a shared one or another disk there, or use a bucket. If you copy the backups elsewhere yourself, add \`same-disk = true\` to the backup table""#;
 
 impl DeclaredNode<'_> {
     /// The backup settings of the deployment. `None` unless this node is one that makes the backups.
@@ -122,6 +129,9 @@ impl DeclaredNode<'_> {
         let mut problems = run_check(host, self.service(), CHECK_HOST, &args)?;
         if !dir.is_empty() {
             problems.extend(run_check(host, &self.service().as_repository_user(), CHECK_DIRECTORY, &[dir])?);
+            if let Some(data_dir) = self.layout.data_dir.as_deref().filter(|_| !backup.allows_same_disk) {
+                problems.extend(run_check(host, self.service(), CHECK_DISK, &[dir, data_dir])?);
+            }
         }
         if backup.user_password.as_ref().is_some_and(|password| self.secrets.is_from_drop_in(password)) {
             let service = BackupUnits::beside(&self.layout.unit).service;

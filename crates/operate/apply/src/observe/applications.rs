@@ -3,7 +3,7 @@
 use anstyle::Style;
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, TerminalText};
-use cachewright_live::declared_address;
+use cachewright_live::{Address, declared_address};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, Node, ReadConfig, Topology, User};
@@ -61,7 +61,9 @@ impl Fleet<'_> {
             return rows;
         }
         if deployment.in_cluster() {
-            return vec![("cluster nodes", self.client_addresses(deployment, nodes))];
+            let mut rows = vec![("cluster nodes", self.client_addresses(deployment, nodes))];
+            rows.extend(self.plain_addresses(deployment).map(|addresses| ("or without TLS", addresses)));
+            return rows;
         }
         if deployment.has_replicas()
             && let Some(primary) = self.group(&deployment.name).and_then(Group::primary)
@@ -76,6 +78,16 @@ impl Fleet<'_> {
             if nodes.len() == 1 { "address" } else { "addresses" },
             self.client_addresses(deployment, nodes),
         )]
+    }
+
+    /// `None` unless the nodes have a port for TLS and another one without it. A cluster may only need TLS for its bus.
+    fn plain_addresses(&self, deployment: &Deployment) -> Option<String> {
+        let addresses = deployment.nodes.iter().map(|node| {
+            let node = AnyNode::new(deployment, node);
+            let port = node.ports().into_iter().find(|port| *port != node.client_port())?;
+            Some(Address { port, ..declared_address(self.model, &node) }.to_string())
+        });
+        Some(addresses.collect::<Option<Vec<_>>>()?.join(" "))
     }
 
     fn client_addresses<'d>(

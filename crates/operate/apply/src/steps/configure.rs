@@ -18,6 +18,7 @@ use super::lockout::{guard, options_after_change, prove_or_undo};
 use crate::Console;
 use crate::fleet::Fleet;
 use crate::fleet::command::{Words, with_password, words};
+use crate::fleet::disconnect::log_out;
 use crate::fleet::error::StepError;
 use crate::fleet::send::send_and_save_on;
 use crate::node::DeclaredNode;
@@ -122,6 +123,12 @@ fn configure_server<'u>(
         prove_or_undo(fleet, node, name, &mut client, &guard, changed)?;
     }
     refused.extend(send_updates(fleet, node, name, &mut client, &others)?);
+    let accepted = updates.iter().filter(|update| !refused.iter().any(|(other, _)| other == update));
+    let users: Vec<&str> = accepted.filter_map(|update| update.logged_out_user.as_deref()).collect();
+    let commands = log_out(&mut client, &users)?;
+    if !commands.is_empty() {
+        send_and_save_on(fleet, &mut client, &node.node.group_dir(), name, commands)?;
+    }
     Ok(refused)
 }
 

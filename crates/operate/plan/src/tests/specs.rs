@@ -346,7 +346,8 @@ fn a_restart_names_longer_ttls_if_a_replica_of_redis_6_may_resume() {
     }
     assert!(!is_named(&SPEC.replace("7.2", "7.0")));
 
-    let upgrade = report::human("Plan", &between(&old, SPEC), HumanOptions::default());
+    let [old, new] = [&old, SPEC].map(|spec| format!("{spec}appendonly = false\n"));
+    let upgrade = report::human("Plan", &between(&old, &new), HumanOptions::default());
     assert_eq!(upgrade.matches("keys can expire late").count(), 1, "{upgrade}");
 }
 

@@ -83,6 +83,7 @@ impl Work {
             is_internal_login: false,
             affects_access: true,
             disconnects_replicas: false,
+            logged_out_user: None,
             precedes_restart: true,
         };
         self.updates.insert(0, update);

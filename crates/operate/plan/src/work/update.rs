@@ -51,6 +51,8 @@ pub struct Update {
     pub affects_access: bool,
     /// Whether it deletes the user that the replicas have logged in as, which closes their connections.
     pub(crate) disconnects_replicas: bool,
+    /// The user that loses a password. Its connections are closed, because a server does not know which used that one.
+    pub logged_out_user: Option<String>,
     /// Whether it is also made if the server is about to restart.
     pub(super) precedes_restart: bool,
 }
@@ -86,6 +88,7 @@ impl Work {
             affects_access: node.kind() == NodeKind::Server
                 && (is_internal_login || may_lock_out_apply(node, change)),
             disconnects_replicas: false,
+            logged_out_user: user_losing_password(change).map(str::to_owned),
             precedes_restart: precedes_restart(node, change, is_internal_login, &circumstances.restart),
         };
 
@@ -244,11 +247,15 @@ fn note(change: &Change) -> Option<&'static str> {
     if change.note.as_deref() == Some(RESTARTS_COLD) {
         return Some(RESTARTS_COLD);
     }
-    let removes_password = match &change.access {
-        Some(access) => !access.removed_passwords.is_empty(),
-        None => change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret(),
-    };
-    removes_password.then_some(REMOVED_PASSWORD)
+    user_losing_password(change).map(|_| REMOVED_PASSWORD)
+}
+
+fn user_losing_password(change: &Change) -> Option<&str> {
+    match &change.access {
+        Some(access) => change.subject.name().filter(|_| !access.removed_passwords.is_empty()),
+        None => (change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret())
+            .then_some(DEFAULT_USER),
+    }
 }
 
 impl Update {
@@ -263,6 +270,7 @@ impl Update {
             stage: Stage::Grant,
             risks: Vec::new(),
             note: None,
+            logged_out_user: None,
             precedes_restart: true,
             ..self.clone()
         })
@@ -277,6 +285,7 @@ impl Update {
             stage: Stage::Grant,
             risks,
             note: None,
+            logged_out_user: None,
             ..self.clone()
         })
     }

@@ -1,9 +1,10 @@
-//! Compares what servers have in common: roles, cluster slots, and what sentinels monitor. The servers elect their
+//! Compares what servers have in common: roles, passwords, cluster slots, and what sentinels monitor. The servers elect their
 //! primary, so this checks that they agree with each other.
 
 mod cluster;
 mod instances;
 pub(crate) mod monitor;
+mod passwords;
 pub(crate) mod roles;
 mod states;
 
@@ -32,6 +33,7 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
     }
     let by_name = StateIndex::new(states);
     for (deployment, mut servers) in groups.into_values() {
+        passwords::compare(deployment, &servers, reports);
         let set = ObservedSet::from_spec(model, deployment, |node| by_name.observed(node));
         let mut found = roles::compare(model, deployment, &servers, &set, reports);
         if deployment.in_cluster() {

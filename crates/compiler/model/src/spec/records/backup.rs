@@ -14,6 +14,8 @@ record! {
     pub struct BackupSpec {
         /// The restic repository. It is required, except on a managed service, which has its own storage.
         to: optional Repository,
+        /// Allows a directory on the file system of the data, which is lost together with it (`false` if absent).
+        same_disk: optional bool,
         /// The password that encrypts the backups. No server gets it. It is required with `to`.
         password: optional SecretRef,
         /// The password of the ACL user `backup`, which fetches the snapshots. It is required if the servers need a login.

@@ -19,10 +19,11 @@ use super::testbed::write;
 fn spec(engine: &str, version: &str, port: u16, config: &str) -> String {
     // Started with a file, Redis 6.0 has no default save points.
     let save = if version.starts_with("6.0") { "save = [\"3600 1\"]\n" } else { "" };
+    let aof = if config.contains("appendonly =") { "" } else { "appendonly = false\n" };
     format!(
         "format = 1\nname = \"test\"\n[hosts]\nhere = {{ address = \"127.0.0.1\" }}\n[{engine}.cache]\n\
          version = \"{version}\"\ntopology = \"standalone\"\nhosts = [\"here\"]\nport = {port}\ndata-dir = \"DATA\"\n\
-         [{engine}.cache.config]\n{save}{config}\n"
+         [{engine}.cache.config]\n{save}{aof}{config}\n"
     )
 }
 
@@ -302,7 +303,7 @@ fn only_a_cluster_replica_with_several_databases_starts_without_its_snapshot() {
         ] {
             let script = StartScript::new(
                 shell,
-                &valkey_cluster(&format!("cluster-databases = {databases}")),
+                &valkey_cluster(&format!("appendonly = false\ncluster-databases = {databases}")),
                 "cache",
                 "a-7000",
             );
@@ -346,5 +347,24 @@ fn a_snapshot_without_space_for_a_copy_stays_unchanged() {
         );
         script.run();
         assert_eq!(script.read_data_file("appendonly.aof").len(), 1 << 20, "{shell:?}");
+    }
+}
+
+#[test]
+#[ignore = "needs tools: run scripts/test"]
+fn a_cache_only_loads_the_snapshot_of_a_run_that_saved() {
+    let cache = |config: &str| {
+        spec("redis", "7.0", 6379, &format!("maxmemory-policy = \"allkeys-lru\"\n{config}"))
+            .replace("appendonly = false\n", "")
+    };
+    for shell in shells() {
+        let script = StartScript::new(shell, &cache("save = [\"3600 1\"]"), "cache", "here");
+        script.prepare();
+        write(&script.data_dir.join("dump.rdb"), b"data", 0o600);
+        script.roll_out(&cache(""), "cache", "here");
+        for expected in ["dump.rdb", "dump.rdb.old"] {
+            assert!(script.run().status.success(), "{shell:?}");
+            assert_eq!(files(&script.data_dir).keys().collect::<Vec<_>>(), [expected], "{shell:?}");
+        }
     }
 }

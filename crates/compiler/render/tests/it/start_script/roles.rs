@@ -23,6 +23,7 @@ replicas = ["b"]
 survives = "nothing"
 data-dir = "DATA"
 [redis.cache.config]
+appendonly = false
 timeout = 1
 "#;
 

@@ -21,10 +21,11 @@ const NEIGHBORS: [&str; 5] = [
 ];
 
 fn spec(is_shared: bool, config: &str) -> String {
+    let aof = if config.contains("appendonly =") { "" } else { "appendonly = false\n" };
     format!(
         "format = 1\nname = \"test\"\nhosts.a.address = \"10.0.0.1\"\nhosts.b.address = \"10.0.0.2\"\n[redis.cache]\n\
          version = \"7.0\"\ntopology = \"replicated\"\ninitial-primary = \"a\"\nreplicas = [\"b\"]\n\
-         survives = \"nothing\"\ndata-dir = \"DATA/a $b\"\ndata-dir-shared = {is_shared}\n[redis.cache.config]\n{config}\n"
+         survives = \"nothing\"\ndata-dir = \"DATA/a $b\"\ndata-dir-shared = {is_shared}\n[redis.cache.config]\n{aof}{config}\n"
     )
 }
 
