@@ -85,9 +85,11 @@ make_server_file() {
 
 install() {
     with_part data-files install_data_files
-    # A cache without that part saves nothing, so a snapshot in its volume is outdated.
-    snapshot=$data/$(setting dbfilename dump.rdb "$next")
-    [ -z "${is_cache-}" ] || has_part data-files || [ ! -e "$snapshot" ] || mv -f "$snapshot" "$snapshot.old" || cannot_write
+    # A cache may lack that part. If it has run without saving, a snapshot in its volume is outdated.
+    if [ -n "${is_cache-}" ] && ! has_part data-files && command grep -qs '^save ""' "$working"; then
+        snapshot=$data/$(setting dbfilename dump.rdb "$next")
+        [ ! -e "$snapshot" ] || mv -f "$snapshot" "$snapshot.old" || cannot_write
+    fi
     with_part host install_copies
     # The users go before their stamp: if the script is killed in between, the next start writes both again.
     put users "$users"

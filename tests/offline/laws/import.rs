@@ -79,10 +79,13 @@ fn violations(stack: &Stack) -> Option<Vec<String>> {
     let has_guessed_nodes =
         spec.model.as_ref().is_some_and(|model| AnyNode::all(model).count() > imported.nodes.len());
     let has_unknowns = stack.servers.iter().any(|server| !server.unknowns.is_empty());
+    // No file shows which nodes of a cluster are replicas.
+    let lacks_roles = spec.model.iter().flat_map(|model| model.servers()).any(|found| found.in_cluster());
     for error in spec.diagnostics.iter().filter(|finding| finding.level == Level::Error) {
         // Only a person can confirm a firewall, or state the settings that `import` could not read.
         let is_question = match error.rule.name {
             "open-memcached" => true,
+            "impossible-writes" => lacks_roles,
             "relative-path" => {
                 imported.text.contains("the data directory of this server is unknown")
                     || has_guessed_nodes
@@ -103,7 +106,7 @@ fn violations(stack: &Stack) -> Option<Vec<String>> {
         shared = shared.with(Facts::of(&[Fact::Replicas]));
     }
     for rule in in_spec.difference(&in_files) {
-        if rule.applies(shared) && !has_guessed_nodes {
+        if rule.applies(shared) && !has_guessed_nodes && !(lacks_roles && rule.name == "impossible-writes") {
             violations.push(format!("only the spec has {}", rule.name));
         }
     }

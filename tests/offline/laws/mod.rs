@@ -43,10 +43,10 @@ fn assert_partial_law(
 ) {
     assert!(!inputs.is_empty(), "the law has no inputs");
     let mut failures = Vec::new();
-    let mut judged = 0;
+    let mut skipped = Vec::new();
     for input in inputs {
         let found = violations(input);
-        judged += usize::from(found.is_some());
+        skipped.extend(found.is_none().then_some(&input.name));
         let found = found.unwrap_or_default();
         match exceptions.iter().find(|exception| exception.input == input.name) {
             Some(exception) if found.is_empty() => {
@@ -61,7 +61,11 @@ fn assert_partial_law(
     }
 
     let total = inputs.len();
+    let judged = total - skipped.len();
     eprintln!("judged {judged} of {total} inputs");
     assert!(failures.is_empty(), "{} of {total} inputs:\n{}", failures.len(), failures.join("\n"));
-    assert!(100 * judged >= min_percent * total, "only {judged} of {total} inputs meet the premise");
+    assert!(
+        100 * judged >= min_percent * total,
+        "only {judged} of {total} inputs meet the premise, but not {skipped:?}"
+    );
 }

@@ -131,16 +131,3 @@ fn no_one_stays_logged_in_with_a_removed_password() {
     site.apply("lockout");
     assert!(redis::cmd("PING").exec(&mut connection).unwrap_err().is_connection_dropped());
 }
-
-/// A scheduled job only has the observer's password.
-#[test]
-#[ignore = "needs servers: run scripts/test"]
-fn drift_finds_a_replaced_password_without_the_secret() {
-    let site = Site::local(Spec::new(newest(Engine::Redis), Topology::Replicated));
-    std::fs::remove_file(site.path("site/secrets/APP")).unwrap();
-    assert!(site.succeed(&["drift"]).contains("some passwords not compared"));
-    site.query::<()>("h2", "ACL SETUSER app resetpass >another");
-    let run = site.run(&["drift"]);
-    assert!(run.code == Some(1) && run.out.contains("another password"), "{}", run.combined_output());
-    assert!(run.out.contains("1 difference on 1 node"), "{}", run.out);
-}

@@ -323,7 +323,7 @@ fn a_primary_stops_without_loss_if_the_sentinels_miss_its_message_as_root() {
     let writer = Writer::start(Topology::Sentinel.route(str::to_owned), network.access.clone());
     let connect = |node: &str| network.access.connect_within(TIMEOUT, &format!("{node}:6379"), true).unwrap();
     for node in ["cache-0", "cache-1", "cache-2"] {
-        redis::cmd("ACL").arg(&["SETUSER", "replica", "-publish"]).exec(&mut connect(node)).unwrap();
+        redis::cmd("ACL").arg(&["SETUSER", "sentinel", "-publish"]).exec(&mut connect(node)).unwrap();
     }
 
     // The primary is back before the sentinels notice that it was down.

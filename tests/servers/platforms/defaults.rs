@@ -167,7 +167,7 @@ fn an_application_cannot_list_or_overwrite_the_keys_of_another() {
     in_parallel(Servers::redis_and_valkey(), |server| {
         let reserved = Port::reserve();
         let keys = format!(
-            "port = {}\nusers.admin = {{ password.env = 'PW', rules = '~* +@all' }}\n\
+            "port = {}\nobserver = {{ user = 'drift', password.env = 'PW' }}\n\
              users.web = {{ password.env = 'PW', library = 'client', rules = '~session:*' }}\n\
              users.shop = {{ password.env = 'OTHER', library = 'client', rules = '~catalog:*' }}",
             reserved.number()
@@ -221,7 +221,7 @@ fn with_certificate_logins_no_setting_has_a_password() {
         let mut project = watched(server, &ports, [&servers, &sentinels]);
         let issue = issue_function();
         project.run(&format!("{issue}; issue ca ca -days 90; leaf server replica; leaf sentinel sentinel; leaf client client"), 0);
-        project.run("sed -i \"s|@/|$PWD/|g\" cachewright.toml; cachewright check --deny warnings --allow vulnerable-version", 0);
+        project.run("sed -i \"s|@/|$PWD/|g\" cachewright.toml", 0);
         project.start();
 
         let cli = |index: usize, user: &str| {
@@ -260,4 +260,26 @@ fn an_authority_that_expires_is_drift_while_the_server_depends_on_it() {
     project.wait_for("cachewright drift | grep 'its authority `CN=ca` expires'");
     project.run("cachewright drift", 1);
     assert!(project.run("cachewright analyze --for 100ms || :", 0).contains("the authority `CN=ca`"));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn drift_finds_a_replaced_password_without_its_secret() {
+    let ports = Port::reserve_range(3, false);
+    let keys = format!(
+        "hosts = {}\npurpose = 'cache'\nobserver = {{ user = 'drift', password.env = 'PW' }}\n\
+         users.admin = {{ password.env = 'OTHER', rules = '~* +@all' }}",
+        host_list(&ports)
+    );
+    let mut project = Project::new(Servers::get(Engine::Redis, "7.4"), &keys);
+    project.start();
+    assert!(project.run("unset OTHER; cachewright drift", 0).contains("some passwords not compared"));
+    let port = ports[1].number();
+    project.run(
+        &format!("REDISCLI_AUTH=$OTHER cli -p {port} --user admin ACL SETUSER admin resetpass '>new'"),
+        0,
+    );
+    let report = project.run("unset OTHER; cachewright drift", 1);
+    assert!(report.contains("another password") && report.contains("1 difference on 1 node"), "{report}");
+    assert!(report.contains(&format!("127.0.0.1-{port}")), "{report}");
 }

@@ -164,19 +164,20 @@ fn a_spec_that_needs_a_step_says_which() {
 #[test]
 #[ignore = "needs tools: run scripts/test"]
 fn a_newer_format_is_refused() {
+    const CACHE: &str = "redis.cache = { version = '7.2', config.appendonly = true }\n";
     let dir = unpacked();
     let dir = dir.path();
     let newer = |name: &str, text: &str| {
         let text = text.replacen("format = 1", "format = 2", 1).replacen("\"format\": 1", "\"format\": 2", 1);
         fs::write(dir.join(name), text).unwrap();
     };
-    newer("spec.toml", "format = 1\nredis.cache.version = '7.2'\n");
+    newer("spec.toml", &format!("format = 1\n{CACHE}"));
     newer("facts.toml", &recorded("facts.toml"));
     newer("baseline.toml", &recorded("baseline.toml"));
     let manifest = "out/standalone.toml/manifest.json";
     newer(manifest, &fs::read_to_string(dir.join(manifest)).unwrap());
-    fs::write(dir.join("learned.toml"), "facts = ['facts.toml']\nredis.cache.version = '7.2'\n").unwrap();
-    fs::write(dir.join("plain.toml"), "redis.cache.version = '7.2'\n").unwrap();
+    fs::write(dir.join("learned.toml"), format!("facts = ['facts.toml']\n{CACHE}")).unwrap();
+    fs::write(dir.join("plain.toml"), CACHE).unwrap();
 
     let commands: [&[&str]; 4] = [
         &["render", "spec.toml", "-o", "new"],

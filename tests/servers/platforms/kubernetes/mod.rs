@@ -179,6 +179,17 @@ fn standalone_cache() {
     release.settle();
     writer.wait_for_round();
     println!("standalone: no writes for {:?}", writer.longest_stall());
+
+    // The printed command stops a deployment that has left the spec.
+    release.write_spec(&format!(
+        "format = 1\nname = 'test'\nplatform = 'kubernetes'\n{}",
+        Feature::Plain.deployment(&format!("container.image = '{}'", image(Engine::Redis)), "")
+    ));
+    let printed = release.cachewright("apply").combined_output().replace(['\\', '\''], "");
+    let command = &printed[printed.find("apply -k out --prune").unwrap()..];
+    let command = command.split_inclusive("PodDisruptionBudget").next().unwrap();
+    let pruned = release.kubectl(&command.split_whitespace().collect::<Vec<_>>().join(" "));
+    assert!(pruned.contains("statefulset.apps/cache pruned") && !pruned.contains("configmap"), "{pruned}");
 }
 
 #[test]

@@ -204,13 +204,6 @@ impl<'f> Set<'f> {
         self.recover();
         self.assert_loss(&mut writer, "its host loses power", LOSS_IN_A_CRASH);
 
-        // The replicas go last, so that no failover begins.
-        let mut hosts: Vec<&TestHost> = self.fleet.hosts().iter().collect();
-        let first = &self.primaries()[0].host.name;
-        hosts.sort_by_key(|host| host.name != *first);
-        cut_power(&hosts);
-        self.assert_loss(&mut writer, "all hosts lose power", LOSS_IN_A_CRASH);
-
         let mut cuts =
             vec![Cut::Peers, Cut::PeersWithClientInside, Cut::PeersAndClient, Cut::OneWay, Cut::Flapping];
         if matches!(self.failover, Failover::Sentinel(_)) {
@@ -220,11 +213,21 @@ impl<'f> Set<'f> {
             self.partition(cut);
             let seconds = match (self.failover, cut) {
                 (Failover::Manual, _) | (_, Cut::OnlyReplicas | Cut::Minority) => 0,
+                // The primary still hears the others, until their connections stall.
+                (Failover::Sentinel(_), Cut::OneWay) => 6,
+                (Failover::Cluster, Cut::OneWay) => 9,
                 (Failover::Sentinel(_), _) => 5,
                 (Failover::Cluster, _) => 7,
             };
             self.assert_loss(&mut writer, &format!("{cut:?}"), Duration::from_secs(seconds));
         }
+
+        // This comes last, because sentinels that have tried a failover in vain wait six minutes for the next one.
+        let mut hosts: Vec<&TestHost> = self.fleet.hosts().iter().collect();
+        let first = &self.primaries()[0].host.name;
+        hosts.sort_by_key(|host| host.name != *first);
+        cut_power(&hosts);
+        self.assert_loss(&mut writer, "all hosts lose power", LOSS_IN_A_CRASH);
     }
 
     /// A partition restarts no node, so none takes its role back. With two primaries on one host, the next cut would
@@ -322,7 +325,8 @@ impl<'f> Set<'f> {
         self.wait_until("the replica has lost its primary", || {
             self.info(last).contains("master_link_status:down")
         });
-        let without = format!("--without={},{}", lost[0].address, lost[1].address);
+        let without =
+            format!("--without={},{}", self.fleet.name_in_spec(lost[0]), self.fleet.name_in_spec(lost[1]));
         let plan = self.fleet.operate(&["failover", "sessions", "--accept=data-loss,split-brain", &without]);
         assert!(plan.contains("min-replicas-to-write"), "{plan}");
 

@@ -76,6 +76,11 @@ impl Fleet {
         &self.all.hosts
     }
 
+    pub(super) fn name_in_spec(&self, host: &TestHost) -> &str {
+        let line = self.spec.lines().find(|line| line.contains(&format!("address = \"{}\"", host.address)));
+        line.unwrap().split(' ').next().unwrap()
+    }
+
     fn cachewright(&self) -> Command {
         let mut command = cachewright();
         let variables = Regex::new("[A-Z_]+_PASSWORD").unwrap();

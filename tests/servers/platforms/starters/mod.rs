@@ -75,23 +75,32 @@ fn assert_memcached_needs_its_login(fleet: &Fleet) {
 fn caches() {
     let server = Servers::get(Engine::Redis, "7.2");
     let login = format!("--user app -a {PASSWORD}");
-    assert_no_old_value(&Fleet::from_starter("standalone", server), "redis-sessions-6379", &login);
-    assert_no_old_value(&readme_files(&["cache"], Servers::get(Engine::Redis, "7.4")), "cache-6379", "");
-    assert_memcached_needs_its_login(&Fleet::from_starter("memcached", server));
-    assert_memcached_needs_its_login(&readme_files(&["pages"], server));
+    let checks: [&(dyn Fn() + Sync); 4] = [
+        &|| assert_no_old_value(&Fleet::from_starter("standalone", server), "redis-sessions-6379", &login),
+        &|| {
+            assert_no_old_value(
+                &readme_files(&["cache"], Servers::get(Engine::Redis, "7.4")),
+                "cache-6379",
+                "",
+            )
+        },
+        &|| assert_memcached_needs_its_login(&Fleet::from_starter("memcached", server)),
+        &|| assert_memcached_needs_its_login(&readme_files(&["pages"], server)),
+    ];
+    // A thread can only use the DNS server of one fleet.
+    for check in checks {
+        std::thread::scope(|scope| drop(scope.spawn(check)));
+    }
 }
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
 fn every_starter_and_the_readme_lose_little_in_any_fault_as_root() {
-    // Two rounds, because a server that gets no processor for three seconds counts as cut off.
     std::thread::scope(|scope| {
         scope.spawn(|| sentinel_starter("sentinel", Engine::Redis, "7.2"));
         scope.spawn(readme_sentinels);
         scope.spawn(readme_cluster);
         scope.spawn(caches);
-    });
-    std::thread::scope(|scope| {
         scope.spawn(|| sentinel_starter("valkey", Engine::Valkey, "9.0"));
         scope.spawn(cluster_starter);
         scope.spawn(replicated_starter);

@@ -4,7 +4,7 @@
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
 use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, SettingValue};
 use cachewright_servers::catalog::Version;
-use cachewright_servers::names::{DIR, INCLUDE, LOADMODULE, LOGFILE};
+use cachewright_servers::names::{APPENDONLY, DIR, INCLUDE, LOADMODULE, LOGFILE};
 use cachewright_servers::value::Value;
 
 use super::log_file_called_stdout::stream_logfile_span;
@@ -55,8 +55,9 @@ fn check_data_dir(model: &Model, servers: &Deployment) -> Option<Diagnostic> {
         .help(format!("set `data-dir = \"/var/lib/{}\"`, or wherever its data is now", servers.target.engine))
         .note("Debian's unit starts it in a read-only `/`: it refuses all writes once a snapshot has failed")
         .owned_by(servers.owner());
-    // A relative path is at least a choice.
-    let level = if server.setting(DIR).is_some() { Level::Warning } else { Level::Error };
+    // A relative path is at least a choice, and a server that cannot create its AOF does not start at all.
+    let is_silent = server.setting(DIR).is_none() && !server.bool_equals(APPENDONLY, true);
+    let level = if is_silent { Level::Error } else { Level::Warning };
     Some(Diagnostic { level, ..diagnostic })
 }
 

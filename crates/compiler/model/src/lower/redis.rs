@@ -578,6 +578,7 @@ fn node(
         derived_settings.extend(written.partition_settings(
             &layout.topology,
             bare_nodes.len(),
+            context.target,
             topology.span,
         ));
         derived::add(lowering, &mut merged, &layers, derived_settings, context);

@@ -63,11 +63,14 @@ pub(super) fn kubectl(model: &Model, files: &[Artifact]) -> Vec<String> {
         format!("app.kubernetes.io/managed-by=cachewright,app.kubernetes.io/part-of={}", project_name(model));
     let clusters: BTreeSet<String> =
         nodes.iter().filter(|node| node.deployment.in_cluster()).map(AnyNode::group_dir).collect();
-    lines.push("# This stops what has left the spec. Volumes stay:".to_owned());
-    lines.push(prune_command(&own, &clusters));
+    // kubectl refuses a selector that matches none of the manifests.
+    if nodes.iter().any(|node| !node.deployment.in_cluster()) {
+        lines.push("# This stops what has left the spec, but no shard. Volumes stay:".to_owned());
+        lines.push(prune_command(&own, &clusters));
+    }
     if !clusters.is_empty() {
         lines.push(
-            "# That spares clusters. Before you remove a shard, and after you add one, move the slots with `apply --no-ssh`."
+            "# Before you remove a shard, and after you add one, move the slots with `apply --no-ssh`."
                 .to_owned(),
         );
     }

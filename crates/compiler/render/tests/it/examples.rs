@@ -127,6 +127,10 @@ fn localize(example: &str, server: &Server, extra_lines: impl Fn(&Model) -> Stri
     for deployment in model.memcached() {
         let port = reserve_ports(deployment.nodes.len());
         writeln!(layer, "[memcached.{}]\nport = {port}", deployment.name.value).unwrap();
+        // Nor does its file of passwords.
+        if deployment.observer.is_some() {
+            layer.push_str("unset = [\"observer\", \"config.auth-file\"]\n");
+        }
     }
     layer.push_str(&extra_lines(&model));
     let top = example.with_file_name("moved.toml");

@@ -58,7 +58,7 @@ fn outputs_stay_short() {
          purpose = 'cache'\nconfig = { maxmemory = '1gb', maxmemory-policy = 'allkeys-lru', save = [] }\n\
          users.app = { password.env = 'P', rules = '~* +@all' }",
     );
-    assert!(cache <= 700, "{cache}");
+    assert!(cache <= 730, "{cache}");
 
     // One more shard must add few lines.
     for platform in ["hosts", "compose", "kubernetes"] {

@@ -25,7 +25,9 @@ pub(super) fn prepare_forced_promotion(
     if group.member(name).is_some_and(|replica| group.would_refuse_writes(replica)) {
         send_and_save(fleet, &group.name, name, vec![words(&["CONFIG", "SET", MIN_REPLICAS_TO_WRITE, "0"])])?;
     }
-    if group.watchers.iter().any(|watcher| watcher.view.is_none()) {
+    // The watchers lack the sentinels on the hosts that `--without` names.
+    let set = fleet.deployment(&group.name).and_then(|deployment| fleet.model.sentinels_of(deployment));
+    if set.is_some_and(|set| fleet.views(group).len() < set.nodes.len()) {
         // The new epoch would overrule a failover that has finished since the observation.
         fleet.confirm_roles(group, group.running().map(|member| member.name.as_str()))?;
         if !outrank_silent_sentinels(fleet, group, name)? {

@@ -143,6 +143,10 @@ pub(super) fn start_accepting_loss(
 ) -> Result<(), StepError> {
     step.nodes.iter().try_for_each(|name| {
         let (node, host) = fleet.on_host(&group.name, name)?;
+        // This cancels an automatic restart, which could use the permission up just before our own start ends it.
+        if host.unit(&node.layout.unit)?.state == UnitState::Stopped {
+            host.stop(&node.layout.unit, fleet.stop_deadline(group, name, host)?)?;
+        }
         node.accept_loss_at_next_start(host)?;
         start(fleet, group, node, host, None, console)
     })

@@ -1,9 +1,10 @@
 //! The settings whose default in the server loses data, or serves old data. A written value replaces each of them.
 
 use cachewright_diagnostic::Span;
+use cachewright_servers::catalog::{self, Target};
 use cachewright_servers::names::{
-    APPENDONLY, CLUSTER_NODE_TIMEOUT, DBFILENAME, INCLUDE, MAXMEMORY_POLICY, MIN_REPLICAS_MAX_LAG,
-    MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, SAVE,
+    APPENDONLY, CLUSTER_NODE_TIMEOUT, CLUSTER_PING_INTERVAL, DBFILENAME, INCLUDE, MAXMEMORY_POLICY,
+    MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, SAVE,
 };
 use cachewright_servers::value::Value;
 
@@ -19,8 +20,11 @@ const REPLICAS_FOR_WRITE_GUARD: usize = 2;
 /// A primary that is cut off acknowledges writes for up to two seconds more than this. Replicas report once a second,
 /// so a lower value would refuse writes after one slow command.
 const MAX_LAG_SECONDS: &str = "3";
-/// A primary that is cut off from the cluster acknowledges writes for about this long. The server's default is 15 seconds.
+/// A primary that is cut off from the cluster acknowledges writes until a ping has had no reply for this long. The server's
+/// default is 15 seconds.
 const NODE_TIMEOUT_MILLISECONDS: &str = "5000";
+/// The wait for that ping adds to the loss. The server's default is half of the timeout.
+const PING_INTERVAL_MILLISECONDS: &str = "1500";
 
 /// What the spec says about a deployment, or about one of its nodes.
 #[derive(Clone, Copy)]
@@ -116,6 +120,7 @@ impl Written<'_> {
         &self,
         topology: &Topology,
         node_count: usize,
+        target: &Target,
         span: Span,
     ) -> Vec<DerivedSetting> {
         let default = |name, value: &str| setting_from_args(name, [value], Derivation::Partitions, span);
@@ -128,6 +133,11 @@ impl Written<'_> {
             Topology::Sentinel { .. } => node_count.saturating_sub(1),
             Topology::Cluster { shards } => {
                 settings.push(default(CLUSTER_NODE_TIMEOUT, NODE_TIMEOUT_MILLISECONDS));
+                let has_interval = catalog::directive(target, CLUSTER_PING_INTERVAL)
+                    .is_some_and(|directive| directive.at(target.versions.first).is_some());
+                if has_interval && !self.mentions(CLUSTER_NODE_TIMEOUT) {
+                    settings.push(default(CLUSTER_PING_INTERVAL, PING_INTERVAL_MILLISECONDS));
+                }
                 shards.first().map_or(0, |shard| shard.replicas.len())
             }
         };
@@ -218,6 +228,7 @@ mod tests {
 
     #[test]
     fn only_a_store_that_keeps_a_replica_after_a_failover_needs_one_to_write() {
+        const TIMERS: &str = "cluster-node-timeout=5000 cluster-ping-interval=1500";
         const GUARD: &str = "min-replicas-max-lag=3 min-replicas-to-write=1";
         let first = |keys: &str| defaults("compose", &format!("config.save = []\n{keys}")).remove(0);
         let watched = "topology = 'sentinel'\nsentinel = { set = 'main', quorum = 1 }\nreplicas =";
@@ -231,7 +242,8 @@ mod tests {
         }
         assert_eq!(first("topology = 'replicated'\nreplicas = 2"), "");
         let cluster = "topology = 'cluster'\nshards = 3\nreplicas =";
-        assert_eq!(first(&format!("{cluster} 1")), "cluster-node-timeout=5000");
-        assert_eq!(first(&format!("{cluster} 2")), format!("cluster-node-timeout=5000 {GUARD}"));
+        assert_eq!(first(&format!("{cluster} 1")), TIMERS);
+        assert_eq!(first(&format!("{cluster} 1\nconfig.cluster-node-timeout = 15000")), "");
+        assert_eq!(first(&format!("{cluster} 2")), format!("{TIMERS} {GUARD}"));
     }
 }
