@@ -20,7 +20,7 @@ tls_paths() {
 
 # tls_checksum ROOT FILE: of the TLS files of a configuration. ROOT is empty for the originals.
 tls_checksum() {
-    tls_paths "$2" | while read -r _ path; do command cat "$1$path" "$1$path"/*.[0-9] 2>/dev/null; done | cksum
+    tls_paths "$2" | while read -r _ path; do command cat "$1$path" "$1$path"/*.[0-9] 2>/dev/null; done | sha256sum
 }
 
 accept_files() {

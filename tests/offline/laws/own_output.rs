@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use cachewright::{Artifact, Model, RenderOptions, compile_file, render_all};
 use cachewright_check::{CheckOptions, check_inputs};
 use cachewright_compile::example::EXAMPLE_DAY;
-use cachewright_diagnostic::{Enabled, Fact, Facts, Rule};
+use cachewright_diagnostic::{Enabled, Fact, Facts, Rule, Tag};
 use cachewright_files::{AccessPolicy, ConfinedReader, Excludes};
 use cachewright_lint::example::Example;
 use cachewright_model::Knowledge;
@@ -144,7 +144,8 @@ fn the_output_of_a_rule_s_example_has_its_finding() {
     let mut inputs = Vec::new();
     for rule in Rule::offline().filter(|rule| rule.enabled == Enabled::ByDefault) {
         let example = Example::failing(rule);
-        if example.is_spec() && example.layers.is_empty() {
+        // No rendered file shows what a spec has left out.
+        if example.is_spec() && example.layers.is_empty() && !rule.has_tag(Tag::Unstated) {
             let spec = spec_with_warning(&example, rule);
             inputs.push(Input::generated(format!("rules/{}", rule.name), "shop.toml", &spec));
         }

@@ -111,7 +111,8 @@ fn silent_directive_differences(rehearsal: &Rehearsal) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for key @ (_, name) in declared.keys().chain(local.keys()) {
         let always_differs = ALWAYS_DIFFERENT.iter().any(|part| name.contains(part));
-        if declared.get(key) != local.get(key) && !always_differs && !rehearsal.mentions(name) {
+        let is_login = name.ends_with("user") && rehearsal.mentions("not with certificates");
+        if declared.get(key) != local.get(key) && !always_differs && !is_login && !rehearsal.mentions(name) {
             found.insert(format!("changes {name}: {:?} to {:?}", declared.get(key), local.get(key)));
         }
     }

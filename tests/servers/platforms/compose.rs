@@ -322,8 +322,21 @@ fn a_primary_stops_without_loss_if_the_sentinels_miss_its_message_as_root() {
     project.up(&[]);
     let writer = Writer::start(Topology::Sentinel.route(str::to_owned), network.access.clone());
     let connect = |node: &str| network.access.connect_within(TIMEOUT, &format!("{node}:6379"), true).unwrap();
+    // The script publishes as the user of the sentinels. So they get another one, whose messages still arrive.
+    let send = |connection: &mut redis::Connection, line: &str| {
+        let words: Vec<&str> = line.split(' ').collect();
+        redis::cmd(words[0]).arg(&words[1..]).exec(connection).unwrap();
+    };
     for node in ["cache-0", "cache-1", "cache-2"] {
-        redis::cmd("ACL").arg(&["SETUSER", "sentinel", "-publish"]).exec(&mut connect(node)).unwrap();
+        send(&mut connect(node), &format!("ACL SETUSER other on >{PASSWORD} ~* &* +@all"));
+        send(&mut connect(node), "ACL SETUSER sentinel -publish");
+    }
+    for number in 0..3 {
+        let address = format!("sentinels-main-{number}:26379");
+        send(
+            &mut network.access.connect_within(TIMEOUT, &address, false).unwrap(),
+            "SENTINEL SET cache auth-user other",
+        );
     }
 
     // The primary is back before the sentinels notice that it was down.

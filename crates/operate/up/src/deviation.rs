@@ -42,6 +42,8 @@ pub enum Deviation {
     NoProxy { deployment: String },
     #[error("{deployment} takes writes here, and does not replicate from the primary in `replica-of`")]
     NoOutsidePrimary { deployment: String },
+    #[error("replicas and sentinels log in to {deployment} with passwords here, and not with certificates")]
+    NoCertificateLogins { deployment: String },
     #[error("{deployment} has extra users here that are not in the spec: {}", .users.join(", "))]
     AddedUsers { deployment: String, users: Vec<String> },
     #[error(
@@ -111,6 +113,9 @@ fn add_deviations(declared: &Deployment, local: &Deployment, found: &mut Vec<Dev
     }
     if declared.proxy().is_some() && find_haproxy().is_none() {
         found.push(Deviation::NoProxy { deployment: deployment() });
+    }
+    if declared.certificate_user.is_some() {
+        found.push(Deviation::NoCertificateLogins { deployment: deployment() });
     }
     if declared.backup.is_some() {
         found.push(Deviation::NoBackups { deployment: deployment() });

@@ -3,7 +3,7 @@
 use cachewright_test_servers::servers::Engine;
 use serde_json::json;
 
-use super::cluster::{image, in_cluster};
+use super::cluster::{image, in_cluster, server};
 use super::release::Release;
 use crate::platforms::stock_writer::StockWriter;
 use crate::platforms::{PASSWORD, readme_spec};
@@ -14,6 +14,7 @@ fn the_service_takes_writes_after_a_new_pod_and_a_failover_as_root() {
     in_cluster(3, || {
         // The test cluster has its own image, Secret and volumes.
         let readme = readme_spec("# pods.toml").replace("\"shop\"", "'test'").replace("CARTS_", "APP_");
+        let readme = readme.replace("9.0", &server(Engine::Valkey).minor().to_string());
         let spec: Vec<&str> = readme.lines().filter(|line| !line.starts_with("container =")).collect();
         let spec = format!("{}\ncontainer.image = '{}'", spec.join("\n"), image(Engine::Valkey));
         let release = Release::install("readme", &spec);

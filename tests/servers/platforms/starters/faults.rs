@@ -273,7 +273,9 @@ impl<'f> Set<'f> {
         match cut {
             Cut::Peers => drop_links(host, &peers),
             Cut::PeersWithClientInside => {
-                others.iter().for_each(|other| drop_links(other, &format!("{}, {client}", host.address)));
+                for other in &others {
+                    drop_links(other, &format!("{}, {client}", host.address));
+                }
             }
             Cut::PeersAndClient => drop_links(host, &format!("{peers}, {client}")),
             Cut::OneWay => others
@@ -299,7 +301,7 @@ impl<'f> Set<'f> {
                 }
             }
             Cut::Minority => {
-                drop_links(others[0], &format!("{}, {}, {client}", host.address, others[1].address))
+                drop_links(others[0], &format!("{}, {}, {client}", host.address, others[1].address));
             }
         }
         if self.failover != Failover::Manual && !matches!(cut, Cut::OnlyReplicas | Cut::Minority) {
@@ -335,7 +337,9 @@ impl<'f> Set<'f> {
             self.fleet.server.client.as_ref().unwrap().display()
         );
         assert_eq!(last.host.run(&format!("{cli} SET after-failover 1")), "OK");
-        lost.iter().for_each(|host| host.drop_packets(&[], &[]));
+        for host in lost {
+            host.drop_packets(&[], &[]);
+        }
         self.settle();
         assert_eq!(primary.run(&format!("{cli} GET after-failover")), "1");
 

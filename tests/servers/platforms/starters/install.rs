@@ -47,7 +47,9 @@ impl Fleet {
                 (["/etc/tls/ca.pem", "/tls/ca.pem"], read(certificates.ca_cert())),
                 (["/etc/memcached/users", "/secrets/memcached-users"], users.clone()),
             ] {
-                paths.iter().for_each(|path| host.write(path, &text));
+                for path in paths {
+                    host.write(path, &text);
+                }
             }
         }
         // The third number of an example's address is its zone.

@@ -82,7 +82,7 @@ fn caches() {
                 &readme_files(&["cache"], Servers::get(Engine::Redis, "7.4")),
                 "cache-6379",
                 "",
-            )
+            );
         },
         &|| assert_memcached_needs_its_login(&Fleet::from_starter("memcached", server)),
         &|| assert_memcached_needs_its_login(&readme_files(&["pages"], server)),

@@ -95,7 +95,7 @@ mod tests {
         assert!(
             users.contains(&Some("replica")) && users.contains(&Some("sentinel")) && !users.contains(&None)
         );
-        assert!(model.deployments[0].user("replica").unwrap().passwords.is_empty());
+        assert_eq!(model.deployments[0].user("replica").unwrap().passwords.len(), 0);
     }
 
     #[test]

@@ -148,15 +148,6 @@ fn deployment(
         lowering.diagnostics,
     );
 
-    let mut shared = explicit.clone();
-    let mut derived_settings =
-        derived::deployment_settings(spec, topology, replication.as_ref(), tls.as_ref());
-    derived_settings.extend(certificate_user.as_ref().map(derived::certificate_logins));
-    derived_settings.extend(derived::defaults(&explicit, spec, topology.value));
-    derived_settings.extend(modules::loadmodule(name, spec, engine, lowering.diagnostics));
-    derived_settings.retain(|setting| !platform.is_managed() || derived::is_managed_setting(setting));
-    derived::add(lowering, &mut shared, &[&explicit], derived_settings, context);
-
     let node_context = NodeContext {
         spec,
         topology,
@@ -168,6 +159,7 @@ fn deployment(
         first_user_span: derived::first_user_span(&users),
         layout: &layout,
     };
+    let shared = shared_settings(lowering, &node_context, replication.as_ref(), certificate_user.as_ref());
     let mut invalid = explicit.invalid_settings.clone();
     let nodes =
         layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut invalid)).collect();
@@ -201,6 +193,23 @@ fn deployment(
         lowering.diagnostics.extend(managed::missing_node_type(&deployment));
     }
     Some(deployment)
+}
+
+/// The written and the derived settings that all nodes of a deployment have.
+fn shared_settings(
+    lowering: &mut Lowering<'_>,
+    &NodeContext { spec, topology, tls, name, context, explicit, .. }: &NodeContext<'_>,
+    replication: Option<&Login>,
+    certificate_user: Option<&Spanned<String>>,
+) -> MergedConfig {
+    let mut settings = derived::deployment_settings(spec, topology, replication, tls);
+    settings.extend(certificate_user.map(derived::certificate_logins));
+    settings.extend(derived::defaults(explicit, spec, topology.value));
+    settings.extend(modules::loadmodule(name, spec, context.target.engine, lowering.diagnostics));
+    settings.retain(|setting| !spec.platform().is_managed() || derived::is_managed_setting(setting));
+    let mut shared = explicit.clone();
+    derived::add(lowering, &mut shared, &[explicit], settings, context);
+    shared
 }
 
 /// The version to look up in our catalog and, on a managed service, the service's entry for it. `None` if the service
