@@ -54,7 +54,8 @@ impl Spec {
     fn new(nodes: usize) -> Self {
         // About four nodes per host.
         let hosts = (nodes / 4).max(9);
-        let mut text = "format = 1\nname = \"fleet\"\n\n[hosts]\n".to_owned();
+        let mut text = "format = 1\nname = \"fleet\"\n".to_owned();
+        text += "lints = { open-cluster-bus = \"allow\", open-memcached = \"allow\" }\n\n[hosts]\n";
         for host in 0..hosts {
             let address = format!("10.7.{}.{}", host / 250, host % 250 + 1);
             let zone = ["a", "b", "c"][host % 3];

@@ -327,20 +327,25 @@ fn a_primary_stops_without_loss_if_the_sentinels_miss_its_message_as_root() {
         let words: Vec<&str> = line.split(' ').collect();
         redis::cmd(words[0]).arg(&words[1..]).exec(connection).unwrap();
     };
+    let log_sentinels_in_as = |user: &str| {
+        for number in 0..3 {
+            let address = format!("sentinels-main-{number}:26379");
+            let mut sentinel = network.access.connect_within(TIMEOUT, &address, false).unwrap();
+            send(&mut sentinel, &format!("SENTINEL SET cache auth-user {user}"));
+        }
+    };
     for node in ["cache-0", "cache-1", "cache-2"] {
         send(&mut connect(node), &format!("ACL SETUSER other on >{PASSWORD} ~* &* +@all"));
         send(&mut connect(node), "ACL SETUSER sentinel -publish");
     }
-    for number in 0..3 {
-        let address = format!("sentinels-main-{number}:26379");
-        send(
-            &mut network.access.connect_within(TIMEOUT, &address, false).unwrap(),
-            "SENTINEL SET cache auth-user other",
-        );
-    }
+    log_sentinels_in_as("other");
 
     // The primary is back before the sentinels notice that it was down.
     project.run(&["restart", "cache-0"]);
+    for node in ["cache-1", "cache-2"] {
+        send(&mut connect(node), "ACL SETUSER sentinel +publish");
+    }
+    log_sentinels_in_as("sentinel");
     project.up(&["cache-0"]);
     let log = project.run(&["logs", "cache-0"]);
     assert!(log.contains("the sentinels ignored the switchover"), "{log}");

@@ -218,7 +218,7 @@ fn debians_server_moves_into_a_spec_on_hosts_as_root() {
     let spec = format!(
         "format = 1\nname = 'shop'\n[hosts]\nh2.address = '{}'\nh3.address = '{}'\n[redis.sessions]\nversion = '7.0'\n\
          topology = 'replicated'\ninitial-primary = 'h2'\nreplicas = ['h3']\nreplication.password.env = 'PASSWORD'\n\
-         replica-of = {{ address = '{}', version = '7.0' }}\n",
+         config.maxmemory = 0\nreplica-of = {{ address = '{}', version = '7.0' }}\n",
         first.dns_name(),
         second.dns_name(),
         address(old)

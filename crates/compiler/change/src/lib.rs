@@ -46,7 +46,7 @@ use cachewright_servers::names::{MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSE
 pub use self::cost::is_accepted_live;
 pub use self::order::apply_rank;
 pub(crate) use self::secrets::SecretCache;
-pub use self::settings::enabling_setting;
+pub use self::settings::{RESTARTS_COLD, enabling_setting};
 pub use self::state::State;
 pub(crate) use self::types::Cost;
 pub use self::types::{
@@ -55,4 +55,3 @@ pub use self::types::{
 
 /// How replicas log in to their primary.
 pub const REPLICATION_LOGIN: [&str; 4] = [MASTERAUTH, MASTERUSER, PRIMARYAUTH, PRIMARYUSER];
-pub use self::settings::RESTARTS_COLD;

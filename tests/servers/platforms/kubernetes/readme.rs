@@ -14,7 +14,7 @@ fn the_service_takes_writes_after_a_new_pod_and_a_failover_as_root() {
     in_cluster(3, || {
         // The test cluster has its own image, Secret and volumes.
         let readme = readme_spec("# pods.toml").replace("\"shop\"", "'test'").replace("CARTS_", "APP_");
-        let readme = readme.replace("9.0", &server(Engine::Valkey).minor().to_string());
+        let readme = readme.replace("9.0", &server(Engine::Valkey).minor());
         let spec: Vec<&str> = readme.lines().filter(|line| !line.starts_with("container =")).collect();
         let spec = format!("{}\ncontainer.image = '{}'", spec.join("\n"), image(Engine::Valkey));
         let release = Release::install("readme", &spec);
