@@ -13,9 +13,9 @@ use cachewright_model::{Derivation, ReadConfig, SettingKey, UnknownScope};
 use cachewright_scan::ConfigKind;
 use cachewright_scan::existing::LineKey;
 use cachewright_servers::names::{
-    ACLFILE, APPENDONLY, CLUSTER_ENABLED, CLUSTER_NODE_TIMEOUT, DIR, INCLUDE, MASTERAUTH, MASTERUSER,
-    MAXMEMORY, MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, PRIMARYAUTH, PRIMARYUSER, REPLICAOF, REQUIREPASS,
-    SAVE,
+    ACLFILE, APPENDONLY, CLUSTER_ENABLED, CLUSTER_NODE_TIMEOUT, CLUSTER_PING_INTERVAL, DIR, INCLUDE,
+    MASTERAUTH, MASTERUSER, MAXMEMORY, MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, PRIMARYAUTH, PRIMARYUSER,
+    REPLICAOF, REQUIREPASS, SAVE,
 };
 
 use super::rendered::Rendered;
@@ -159,16 +159,16 @@ fn state_choices(settings: &mut RawTable, instance: &ImportedInstance<'_>, node:
     let config = &instance.config;
     // Either one turns the default persistence off, whatever the eviction policy is.
     let persistence = if config.bool_equals(APPENDONLY, true) { APPENDONLY } else { SAVE };
-    for name in [persistence, MAXMEMORY, CLUSTER_NODE_TIMEOUT, MIN_REPLICAS_TO_WRITE, MIN_REPLICAS_MAX_LAG] {
+    let limits = [CLUSTER_NODE_TIMEOUT, CLUSTER_PING_INTERVAL, MIN_REPLICAS_TO_WRITE, MIN_REPLICAS_MAX_LAG];
+    for name in [persistence, MAXMEMORY].into_iter().chain(limits) {
         let key = SettingKey::setting(&instance.target, name);
-        let is_needed = match name {
-            CLUSTER_NODE_TIMEOUT | MIN_REPLICAS_TO_WRITE | MIN_REPLICAS_MAX_LAG => {
-                let has_no_effect =
-                    name == MIN_REPLICAS_MAX_LAG && config.number(MIN_REPLICAS_TO_WRITE) == Some(0);
-                node.derivation(&key) == Some(Derivation::Partitions) && !has_no_effect
-            }
-            _ => true,
+        let has_no_effect = match name {
+            CLUSTER_PING_INTERVAL => config.number(name) == Some(0),
+            MIN_REPLICAS_MAX_LAG => config.number(MIN_REPLICAS_TO_WRITE) == Some(0),
+            _ => false,
         };
+        let is_needed = !limits.contains(&name)
+            || (node.derivation(&key) == Some(Derivation::Partitions) && !has_no_effect);
         if is_needed
             && settings.get(name).is_none()
             && !instance.is_withheld(&key)
