@@ -46,7 +46,7 @@ fn gate_a_cluster_is_used_and_shrunk_by_name() {
         let spec = format!(
             "name = 'shop'\nplatform = 'files'\nhosts.a.address = 'localhost'\n[redis.kv]\nversion = '{}'\n\
              topology = 'cluster'\nhosts = ['a']\nshards = {shards}\nreplicas = 0\nsurvives = 'nothing'\nport = {}\n\
-             config.maxmemory = '64mb'\n\
+             config = {{ maxmemory = '64mb', appendonly = false }}\n\
              tls = {{ cert-file = '{}', key-file = '{}', ca-cert-file = '{}', auth-clients = 'no' }}\n",
             server.version,
             numbers[0],

@@ -153,6 +153,8 @@ fn assert_spec_is_safe(spec: &str, name: &str, servers: &[&Server]) {
     let mut count = 0;
     for node in report["nodes"].as_array().unwrap() {
         let [deployment, address] = ["deployment", "address"].map(|key| node[key].as_str().unwrap());
+        // The cluster starter's plain ports are 100 below those for TLS.
+        let address = &address.replace(":71", ":70");
         // memcached has no users, and the Ansible example's `cache` has only the admin's password.
         if !["fragments", "pages", "cache"].contains(&deployment) {
             let admin = if deployment.starts_with("sentinels-") { "sentinel" } else { "admin" };

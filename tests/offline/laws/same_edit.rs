@@ -68,6 +68,11 @@ impl Edit {
             spec = spec.replace("maxmemory = \"256mb\"\n", "");
         }
         let header = ".cache.config]\n";
+        // Otherwise the edit of a policy also changes the default persistence, which depends on the platform.
+        let is_managed = !["files", "hosts", "compose", "kubernetes"].contains(&platform);
+        if name == "maxmemory-policy" && !is_managed && !spec.contains("\nsave = ") {
+            spec = spec.replace(header, &format!("{header}save = [\"3600 1\"]\n"));
+        }
         // Without an append-only file, this edit has no risk to compare.
         if name == "appendfsync" {
             spec = spec.replace("appendonly = true\n", "");

@@ -221,7 +221,7 @@ fn gate_a_switchover_on_redis_6_0_is_a_named_risk() {
     site.wait_for_replicas();
     let refused = site.run(&["failover", "cache", "--yes"]);
     assert!(refused.err.contains("--accept data-loss"), "{}", refused.combined_output());
-    site.succeed(&["failover", "cache", "--yes", "--accept=data-loss"]);
+    site.succeed(&["failover", "cache", "--yes", "--accept=data-loss,downtime"]);
     // The writer has 400 keys.
     assert_eq!((site.primaries(), site.key_count()), (vec!["h2".to_owned()], 400));
     site.apply("");

@@ -82,7 +82,8 @@ fn gate_a_removed_server_and_sentinel_keep_no_password() {
     let mut site = Site::local(Spec { sentinels: vec![1, 2, 3, 4], ..spec });
     site.spec.hosts.pop();
     site.spec.sentinels.pop();
-    site.apply("removal");
+    // With one replica, the primary no longer needs it to take writes.
+    site.apply("removal,downtime");
     assert_no_stray_passwords(&site);
 }
 

@@ -30,6 +30,8 @@ for part in data-files roles peers crashes cluster; do . "./$part.sh"; done
 query_peers() {
     if [ "$1" = "$peers" ]; then answers=$first$newline$second; else answers=${1:+stopped $1}; fi
 }
+# The planner only starts servers on hosts.
+has_part() { :; }
 with_login() { "$@"; }
 take_over() { :; }
 outrank_this_server() { :; }
