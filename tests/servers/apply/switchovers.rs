@@ -36,7 +36,7 @@ fn heavy_the_sentinels_follow_a_switchover() {
         let writer = site.writer();
         let users: Vec<String> = site.query("h1", "ACL LIST");
         for to in ["h3", "h1"] {
-            site.succeed(&["failover", "cache", "--to", to, "--yes", "--accept=data-loss"]);
+            site.succeed(&["failover", "cache", "--to", to, "--yes", "--accept=data-loss,downtime"]);
             assert_eq!(site.primaries(), [to]);
         }
         assert_eq!(site.query::<Vec<String>>("h1", "ACL LIST"), users);
