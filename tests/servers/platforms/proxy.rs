@@ -162,6 +162,8 @@ fn stop_primary(proxied: &Proxied, signal: &str) -> String {
 /// Cuts the primary off from its sentinels and replicas, but not from the proxy, so it goes on acknowledging writes. `open`
 /// is a connection through the proxy. Only the writes until the failover may be lost.
 pub(super) fn cut_off(primary: &mut Connection, open: &mut Connection, writer: &mut StockWriter) {
+    // With the default, the primary would refuse those writes itself.
+    redis::cmd("CONFIG").arg(&["SET", "min-replicas-to-write", "0"]).exec(primary).unwrap();
     pause_writes(primary);
     let cut = SystemTime::now();
     for user in ["sentinel", "replica"] {
