@@ -129,7 +129,9 @@ impl DeclaredNode<'_> {
         let mut problems = run_check(host, self.service(), CHECK_HOST, &args)?;
         if !dir.is_empty() {
             problems.extend(run_check(host, &self.service().as_repository_user(), CHECK_DIRECTORY, &[dir])?);
-            if let Some(data_dir) = self.layout.data_dir.as_deref().filter(|_| !backup.allows_same_disk) {
+            if !backup.allows_same_disk
+                && let Some(data_dir) = &self.layout.data_dir
+            {
                 problems.extend(run_check(host, self.service(), CHECK_DISK, &[dir, data_dir])?);
             }
         }

@@ -251,10 +251,12 @@ fn note(change: &Change) -> Option<&'static str> {
 }
 
 fn user_losing_password(change: &Change) -> Option<&str> {
+    let replaces_requirepass =
+        change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret();
     match &change.access {
-        Some(access) => change.subject.name().filter(|_| !access.removed_passwords.is_empty()),
-        None => (change.is_setting(REQUIREPASS) && change.live.is_secret() && change.wanted.is_secret())
-            .then_some(DEFAULT_USER),
+        Some(access) if !access.removed_passwords.is_empty() => change.subject.name(),
+        None if replaces_requirepass => Some(DEFAULT_USER),
+        _ => None,
     }
 }
 
