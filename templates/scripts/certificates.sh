@@ -166,9 +166,28 @@ find_problem() (
 # report_refusal NOTICE: `cachewright drift` only sees what the server reports. An empty notice ends the report.
 report_refusal() {
     title=$(own CONFIG GET proc-title-template | sed -n 2p)
-    [ -n "$title" ] || return 0
-    wanted=${title% refused-certificate}${1:+ $1}
-    [ "$wanted" = "$title" ] || own CONFIG SET proc-title-template "$wanted" >/dev/null
+    if [ -n "$title" ]; then
+        wanted=${title% refused-certificate}${1:+ $1}
+        [ "$wanted" = "$title" ] || own CONFIG SET proc-title-template "$wanted"
+    # Sentinels and Redis 6.0 have no such setting, so the notice is a user who is turned off.
+    elif [ -n "$1" ]; then
+        own ACL SETUSER "$1" reset
+    elif [ "$(own ACL DELUSER refused-certificate)" = 1 ] && [ "$kind" = sentinel ]; then
+        own SENTINEL FLUSHCONFIG
+    fi >/dev/null
+}
+
+# After the start of a sentinel on a host. Unlike a server, it does not show that it runs on the copies.
+report_copies() {
+    runs_on_copies || return 0
+    # shellcheck disable=SC2086 # a list of names
+    load ${client_parts?}
+    connect
+    for _ in $(seq 100); do
+        has "$(own PING)" 'Connection refused' || break
+        sleep 0.1
+    done
+    report_refusal refused-certificate
 }
 
 # Makes the server load the originals. Only from 7.0 on can it change several paths at once, and otherwise keeps the copies.
@@ -197,7 +216,7 @@ reload_certificates() {
         return 1
     fi
     accept_files
-    [ "$kind" != sentinel ] || { wait_for_turn; return; }
+    [ "$kind" != sentinel ] || { report_refusal ''; wait_for_turn; return; }
     problem=$(load_files)
     [ "$problem" = OK ] || { problem="the server does not take CONFIG SET, so restart it: $problem" && return 1; }
     report_refusal ''

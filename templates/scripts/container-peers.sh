@@ -1,6 +1,7 @@
 # Runs a server that has a primary or replicas in other containers. On SIGTERM, it first steps down: see handover.sh.
 
 : "${peers?}" "${deployment:?}" # see peers.sh and crashes.sh
+: "${replica_login=}" "${sentinel_login=}" # USER SOURCE, if the deployment has such a user
 # How long a replica waits for its primary to accept its password. A container only gets new secrets when it restarts.
 login_seconds=30
 
@@ -8,6 +9,17 @@ login_seconds=30
 will_be_primary() { ! grep -q '^replicaof ' "$working"; }
 find_obstacle() { :; }
 maintain() { :; }
+
+# choose_account COMMAND...: sets `account` if a command for `host` needs another login than the admin's.
+choose_account() {
+    case $host:$1 in
+        # An admin may lack the channel of the sentinels.
+        *:PUBLISH | *:SUBSCRIBE) account=$sentinel_login ;;
+        "$own_host":*) ;;
+        # During a rollout, a peer may have another password for its admin. That of the replicas must work anyway.
+        *:INFO | *:CLUSTER) account=$replica_login ;;
+    esac
+}
 
 # Prints the peers that refuse the password of this node, unless the primary accepts it.
 refusing_peers() {

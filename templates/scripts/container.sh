@@ -22,19 +22,12 @@ esac
 . "$here/container.vars"
 : "${program:?}" "${client:?}" "${port:?}" "${tls_options=}" "${container_parts:?}" # the options are a list, for the client
 : "${login=}" "${login_secret=}" # the user, if it is not the default one, and where its password is
-: "${replica_login=}" "${sentinel_login=}" # USER SOURCE, if the deployment has such a user
 
 # ask HOST PORT COMMAND...: prints the response of a node of this deployment.
 ask() (
     host=$1 to_port=$2 IFS=$newline account=''
     shift 2
-    case $host:$1:${2-} in
-        # An admin may lack the channel of the sentinels.
-        *:PUBLISH:* | *:SUBSCRIBE:*) account=$sentinel_login ;;
-        "$own_host":*) ;;
-        # During a rollout, a peer may have another password for its admin. That of the replicas must work anyway.
-        *:INFO:* | *:CLUSTER:*) account=$replica_login ;;
-    esac
+    choose_account "$@"
     user=$login source=$login_secret
     case $account in *' '*) user=${account%% *} source=${account#* } ;; esac
     unset -v REDISCLI_AUTH
@@ -67,6 +60,7 @@ start() (
 prepare() { start || exit; }
 launch() { exec "$program" "$working"; }
 check_role() { :; }
+choose_account() { :; }
 
 # This shell stays, to reap what the probes leave behind. A signal ends the first wait. SIGHUP restarts the server.
 serve() {

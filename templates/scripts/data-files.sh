@@ -1,8 +1,7 @@
 # The server reads the data files that its configuration names, and starts empty if they do not exist. So files that
 # have another name in the new configuration are renamed, and an AOF that was just turned on begins with the snapshot.
 
-: "${default_save?}" "${aof_is_one_file?}" # these depend on the server version
-: "${is_cache=}"
+: "${aof_is_one_file?}" # this depends on the server version
 
 # follow_name OLD NEW: plans to rename a data file if it has its old name, and sets `name` to its current name.
 follow_name() {
@@ -55,7 +54,7 @@ plan_data_files() {
         begin_aof
     else
         refuse_old_snapshot
-        skip_unsaved_snapshot || skip_snapshot_of_replica
+        skip_snapshot_of_replica
     fi
 }
 
@@ -71,10 +70,6 @@ find_shared_aof() {
     [ "$name" = "$(aof_path "$next")" ] ||
         give_up "$data/$name.manifest cannot be renamed in a shared directory: keep 'appenddirname' and 'appendfilename' as they were"
     aof=$data/${name%/*} aof_prefix=${name##*/}.
-}
-
-is_aof_on() {
-    [ "$(setting appendonly no "$1" | tr YES yes)" = yes ]
 }
 
 has_aof() {
@@ -97,25 +92,12 @@ refuse_old_snapshot() {
     give_up "the AOF ($aof) is newer than the snapshot, and with 'appendonly no', the server only reads the snapshot and would lose the newer writes: before you stop the server, send it CONFIG SET appendonly no, CONFIG REWRITE and then SAVE; if it has stopped, first start it as $(id -un) with '${file%.conf}-server $working --appendonly yes'"
 }
 
-# skip_snapshot WHY: plans to rename the snapshot, so that the server does not load it.
-skip_snapshot() {
-    name=$(setting dbfilename dump.rdb "$next")
-    renames=$renames$name$newline$name.old$newline
-    [ -n "$only_check" ] || printf '%s: %s: its snapshot is kept as %s\n' "$0" "$1" "$data/$name.old" >&2
-}
-
-# A server loads any snapshot that it finds. If a cache has run without saving, that would bring old values back.
-skip_unsaved_snapshot() {
-    [ -n "$is_cache" ] && [ -n "$last" ] && [ -e "$rdb" ] && ! saves "$last" && ! saves "$next" || return 1
-    skip_snapshot 'this cache has not saved its last writes, and starts empty'
-}
-
 # A replica in a Valkey cluster forgets which database its primary had selected. If it resumed from its snapshot, it would
 # put the next writes into database 0 (seen with 9.0.3 and 9.1.0). Without the snapshot, it copies all keys again.
 skip_snapshot_of_replica() {
     [ "$kind" = cluster ] && [ -e "$rdb" ] && [ "$(setting cluster-databases 1 "$next")" -gt 1 ] || return 0
     [ -f "$cluster_state" ] && grep -Eq ' myself,(slave|replica)' "$cluster_state" || return 0
-    skip_snapshot 'a replica with several databases needs a full sync'
+    outdated='a replica with several databases needs a full sync'
 }
 
 # Whether a server runs without writing its AOF, because CONFIG SET turned it off. Its files look the same as with an
@@ -173,11 +155,6 @@ install_data_files() {
         why=$(mv "$data/$from" "$data/$to" 2>&1) || give_up "cannot rename $data/$from to $to: $why"
     done || exit
     put aof "$data/$(setting appendfilename appendonly.aof "$next")"
-}
-
-# saves FILE: whether a server with this configuration saves snapshots or an AOF.
-saves() {
-    is_aof_on "$1" || [ -n "$(setting save "$default_save" "$1")" ]
 }
 
 # Whether the server will load its own saved data. If it has not saved anything yet, a snapshot in its directory is old:

@@ -6,6 +6,14 @@
 # How long the port of a restarting server is closed. It opens before the server loads its data.
 restart_seconds=3
 
+# replace_setting NAME VALUE: changes a line of the next working file, after what the peers or a trial have answered.
+replace_setting() {
+    make_staging_dir
+    { command grep -v "^$1 " "$next" && printf '%s %s\n' "$1" "$2"; } 2>/dev/null >"$staging/edited" || cannot_write
+    mv "$staging/edited" "$staging/$file" || cannot_write
+    next=$staging/$file
+}
+
 # Sets `client` to the client binary, preferably from the directory of the server binary. `no_client` is not empty if
 # it does not run.
 find_client() {

@@ -11,6 +11,7 @@
 #                                            With PROGRAM or CACHEWRIGHT_HOLD=yes, a replica is held back until then
 #   start.sh --take-back                     once a node of a cluster runs: makes it the primary as soon as it has synced
 #   start.sh --reload                        makes the running server load its certificate files, if they work
+#   start.sh --report                        once a sentinel runs: tells `cachewright drift` if it has refused those files
 #   start.sh --accept-data-loss              lets a primary start once, even if it or its replicas then lose keys
 #
 # Exit codes: 0 prepared · 1 not prepared, and the working files are as they were; one line says why · 2 wrong usage
@@ -51,14 +52,6 @@ put() {
     why=$(mv -f "$staging/$1" "$2" 2>&1) || give_up "cannot write $2: ${why:-mv fails}"
 }
 
-# replace_setting NAME VALUE: changes a line of the next working file.
-replace_setting() {
-    make_staging_dir
-    { command grep -v "^$1 " "$next" && printf '%s %s\n' "$1" "$2"; } 2>/dev/null >"$staging/edited" || cannot_write
-    mv "$staging/edited" "$staging/$file" || cannot_write
-    next=$staging/$file
-}
-
 # The text of the working file, without the parts that are kept from the old one, and without the line that keeps a server
 # from running on the rendered file.
 assemble() {
@@ -83,13 +76,29 @@ make_server_file() {
     { printf '%s\n' "$marker" && assemble && printf '%s' "$role"; } 2>/dev/null >"$staging/$file" || cannot_write
 }
 
+is_aof_on() {
+    [ "$(setting appendonly no "$1" | tr YES yes)" = yes ]
+}
+
+# saves FILE: whether a server with this configuration saves snapshots or an AOF.
+saves() {
+    is_aof_on "$1" || [ -n "$(setting save "${default_save?}" "$1")" ]
+}
+
+# A server loads any snapshot that it finds. If a cache has run without saving, that would bring old values back.
+skip_outdated_snapshot() {
+    if [ -n "${is_cache-}" ] && has_content "$last" && ! saves "$last" && ! saves "$next"; then
+        outdated='this cache has not saved its last writes, and starts empty'
+    fi
+    snapshot=${outdated:+$data/$(setting dbfilename dump.rdb "$next")}
+    [ -e "$snapshot" ] || return 0
+    say "$outdated: its snapshot is kept as $snapshot.old"
+    mv -f "$snapshot" "$snapshot.old" || cannot_write
+}
+
 install() {
     with_part data-files install_data_files
-    # A cache may lack that part. If it has run without saving, a snapshot in its volume is outdated.
-    if [ -n "${is_cache-}" ] && ! has_part data-files && command grep -qs '^save ""' "$working"; then
-        snapshot=$data/$(setting dbfilename dump.rdb "$next")
-        [ ! -e "$snapshot" ] || mv -f "$snapshot" "$snapshot.old" || cannot_write
-    fi
+    skip_outdated_snapshot
     with_part host install_copies
     # The users go before their stamp: if the script is killed in between, the next start writes both again.
     put users "$users"
@@ -122,7 +131,8 @@ prepare() {
     marker="# Working file, made by start.sh of the SHA-256 $sum"
     [ -z "$users" ] || make_users_file
     if [ "$kind" = sentinel ]; then make_sentinel_file; else make_server_file; fi
-    next=$working
+    # The files that the server has run with, and will run with.
+    last=$working next=$working outdated=''
     ! is_new "$file" || next=$staging/$file
     with_part data-files plan_data_files
     with_part certificates choose_certificates
@@ -142,6 +152,7 @@ case ${1-} in
     --release) with_part hold release_in_background "${2-}"; exit ;;
     --take-back) with_part cluster take_back_in_background; exit ;;
     --reload) with_part certificates reload_on_host; exit ;;
+    --report) with_part certificates report_copies; exit ;;
     --accept-data-loss) with_part crashes note_accepted_loss; exit ;;
     --check | --renew) option=$1 && shift ;;
     -*) printf '%s: unknown option %s; see %s --help\n' "$0" "$1" "$0" >&2; exit 2 ;;

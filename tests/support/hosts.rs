@@ -15,10 +15,11 @@ use std::time::Duration;
 use cachewright_test_servers::files::repo_path;
 use cachewright_test_servers::logs;
 use cachewright_test_servers::servers::{Engine, Server, Version};
-use cachewright_test_servers::tools::{run_successfully, tool, tool_path};
+use cachewright_test_servers::tools::{run_successfully, tool_path};
 use cachewright_test_servers::wait::until;
 use tempfile::TempDir;
 
+use super::cuts::Machine;
 use super::dns::{DOMAIN, DnsServer};
 
 /// The first command of a host. Docker mounts the cgroups read-only, but systemd needs to create its own.
@@ -242,18 +243,10 @@ impl TestHost {
         docker(&["kill", &self.container]);
     }
 
-    /// Drops the packets that match any of these nftables expressions, in place of those that it has dropped so far.
-    pub(crate) fn drop_packets(&self, incoming: &[String], outgoing: &[String]) {
-        let mut rules = "table ip cut; delete table ip cut; table ip cut {\n".to_owned();
-        for (hook, matches) in [("input", incoming), ("output", outgoing)] {
-            rules.extend(["chain ", hook, " { type filter hook ", hook, " priority 0;\n"]);
-            rules.extend(matches.iter().flat_map(|expression| [expression, " drop\n"]));
-            rules += "}\n";
-        }
+    /// Valid until the host reboots.
+    pub(crate) fn machine(&self) -> Machine {
         let process = docker(&["inspect", "--format={{.State.Pid}}", &self.container]);
-        run_successfully(
-            Command::new("nsenter").args(["--net", "--target", &process]).arg(tool("nft")).arg(rules + "}"),
-        );
+        Machine { address: self.address.clone(), process }
     }
 
     /// Runs a shell script as root.

@@ -8,6 +8,7 @@
 
 pub(crate) mod canary;
 pub(crate) mod cli;
+pub(crate) mod cuts;
 pub(crate) mod dns;
 pub(crate) mod examples;
 pub(crate) mod hosts;

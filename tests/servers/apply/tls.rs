@@ -5,6 +5,7 @@
 //! `finish()` fails if an acknowledged write was lost.
 
 use std::fs;
+use std::process::Command;
 use std::time::Duration;
 
 use cachewright_test_servers::servers::{Engine, Server, Servers, in_parallel};
@@ -14,6 +15,7 @@ use time::OffsetDateTime;
 
 use super::changes::newest;
 use super::interruptions::kill_in_step;
+use crate::support::cli::capture;
 use crate::support::site::{SENTINELS, Site, Spec, TlsPorts, Topology};
 use crate::support::writer::{Access, Load, Symptom, Writer};
 
@@ -391,4 +393,38 @@ fn a_certificate_that_a_link_would_refuse_is_not_loaded() {
     install(&site, &own, &[&own]);
     assert!(site.apply("").contains("load the new certificate"));
     expect_new_links(&site);
+}
+
+fn assert_refusal_is_drift_until_the_next_renewal(spec: Spec, group: &str) {
+    let own = authority("own");
+    let site = start_with_tls(spec, &own);
+    let reload = || capture(Command::new(site.unit_setting(group, "h1", "ExecStartPre=")).arg("--reload"));
+    fs::copy(authority("other").key(), site.path("site/tls/server.key")).unwrap();
+    assert!(reload().combined_output().contains("the old certificate stays in use"));
+
+    // `drift` logs in with the same files.
+    install(&site, &own, &[&own]);
+    let drift = site.run(&["drift"]);
+    assert!(
+        drift.code == Some(1) && drift.out.contains("the renewed TLS files"),
+        "{}",
+        drift.combined_output()
+    );
+    assert_eq!(reload().code, Some(0));
+    site.succeed(&["drift"]);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_refused_renewal_is_drift_on_a_sentinel() {
+    let spec = Spec::new(newest(Engine::Redis), Topology::Sentinel);
+    let sentinel_keys = "observer = { user = 'drift', password.env = 'CLIENT' }";
+    assert_refusal_is_drift_until_the_next_renewal(Spec { sentinel_keys, ..spec }, SENTINELS);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_refused_renewal_is_drift_on_redis_6_0() {
+    let spec = Spec::new(Servers::get(Engine::Redis, "6.0"), Topology::Standalone);
+    assert_refusal_is_drift_until_the_next_renewal(spec, "cache");
 }

@@ -250,6 +250,23 @@ fn each_feature_works_on_a_host_as_root() {
     assert_eq!(host.run(reload).trim(), "loaded");
     site.run_client(Feature::Tls, "read");
 
+    // A restart does not load refused files either.
+    let expired = Some(time::OffsetDateTime::now_utc() - time::Duration::days(1));
+    site.certificates.renew_with(Terms { valid_until: expired, ..Terms::default() });
+    site.install_certificate();
+    site.certificates.renew();
+    assert_eq!(host.run(reload).trim(), "refused");
+    let restart = "systemctl restart 'memcached-tls-*.service'";
+    host.run(restart);
+    until("memcached listens", || std::net::TcpStream::connect(site.address(Feature::Tls)).is_ok());
+    site.run_client(Feature::Tls, "store");
+    let drift = site.run(&spec, &["drift"]);
+    assert!(drift.code == Some(1) && drift.out.contains("the renewed TLS files"), "{}", drift.out);
+    site.install_certificate();
+    assert_eq!(host.run(reload).trim(), "loaded");
+    host.run(restart);
+    until("no drift", || site.run(&spec, &["drift"]).code == Some(0));
+
     // With `memory-file`, the item survives a restart.
     let restarts =
         site.run(&spec.replace("threads = 2", "threads = 3"), &["apply", "--yes", "--accept=data-loss"]);

@@ -28,15 +28,15 @@ use crate::support::site::{SENTINEL_ELECTED, path_with_restic};
 use crate::support::writer::{Access, Route, Writer};
 
 /// A rendered spec that runs as a Compose project, in a network of its own.
-struct Project {
-    dir: TempDir,
-    network: Network,
+pub(super) struct Project {
+    pub(super) dir: TempDir,
+    pub(super) network: Network,
     _image: Image,
 }
 
 impl Project {
     /// `spec` gets the tag of the image, and returns the text of the spec.
-    fn new(image: Image, spec: impl Fn(&str) -> String) -> Self {
+    pub(super) fn new(image: Image, spec: impl Fn(&str) -> String) -> Self {
         let dir = TempDir::with_prefix("cachewright-").unwrap();
         set_mode(dir.path(), 0o755);
         std::fs::write(dir.path().join("cachewright.toml"), spec(&image.tag)).unwrap();
@@ -76,14 +76,14 @@ impl Project {
 
     /// Runs `docker compose`, which must succeed, and returns its output.
     #[track_caller]
-    fn run(&self, args: &[&str]) -> String {
+    pub(super) fn run(&self, args: &[&str]) -> String {
         let output = self.command(args).output().unwrap();
         assert!(output.status.success(), "{args:?}: {}", stdout_and_stderr(&output));
         stdout_and_stderr(&output)
     }
 
     #[track_caller]
-    fn up(&self, services: &[&str]) {
+    pub(super) fn up(&self, services: &[&str]) {
         self.run(&[&["up", "--wait", "--wait-timeout=180", "--no-deps"], services].concat());
     }
 
@@ -118,7 +118,7 @@ impl Project {
     }
 
     #[track_caller]
-    fn assert_no_drift(&self) {
+    pub(super) fn assert_no_drift(&self) {
         let mut command = self.cachewright_via("drift", &self.network.addresses());
         let mut last = String::new();
         let is_clean = try_until(TIMEOUT, || {

@@ -13,6 +13,7 @@ mod object_store;
 mod proxy;
 mod redis_cloud;
 mod redis_enterprise;
+mod released_containers;
 mod starters;
 mod stock_writer;
 mod terraform;

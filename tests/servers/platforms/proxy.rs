@@ -40,6 +40,9 @@ impl Proxied {
         let printed = site.succeed(&["up"]);
         let address = printed.lines().find_map(|line| line.strip_prefix("cache-primary: ")).unwrap();
         assert!(printed.contains(&format!("or only the proxy  {address}")), "{printed}");
+        until("`drift` names what it cannot read", || {
+            site.run(&["drift"]).out.contains("proxy not compared")
+        });
         Proxied { address: address.to_owned(), site }
     }
 

@@ -6,8 +6,10 @@ SETTINGS is JSON with the keyword arguments of the connections to each `server`.
 For Sentinel, it has `sentinels`, `name`, and the keyword arguments for each `sentinel`. Otherwise `server` has the host and the port.
 Its keys begin with `prefix`, if there is one.
 
-For each line of input, it waits for 20 more writes. Then it prints when each write that is newly found to be lost was
-acknowledged, as JSON, in seconds since 1970.
+Each key has a thread with its own client, so that a shard which does not answer stops no writes to the others.
+
+For each line of input, it waits for two more writes to each key. Then it prints when each write that is newly found to
+be lost was acknowledged, as JSON, in seconds since 1970.
 """
 import functools
 import itertools
@@ -25,11 +27,12 @@ settings = json.loads(sys.argv[1])
 KEYS = [f"{settings.get('prefix', '')}written:{number}" for number in range(10)]
 ERRORS = (RedisError, RedisClusterException)
 acknowledged = {}
+counts = dict.fromkeys(KEYS, 0)
 last_error = None
 
 
 @functools.lru_cache
-def client():
+def client(_key):
     if "nodes" in settings:
         nodes = [ClusterNode(*address) for address in settings["nodes"]]
         # By default, it forgets these names, and only remembers the nodes that the cluster has named last.
@@ -55,24 +58,28 @@ def retry(action):
             time.sleep(0.1)
 
 
-def write():
+def write(index, key):
     # Several writers share the keys, so each has numbers of its own.
-    for number in itertools.count(time.time_ns() // 1000):
-        retry(lambda: client().sadd(KEYS[number % len(KEYS)], number))
+    for number in itertools.count(started + index, len(KEYS)):
+        retry(lambda: client(key).sadd(key, number))
         acknowledged[number] = time.time()
-        time.sleep(0.02)
+        counts[key] += 1
+        time.sleep(0.2)
 
 
-threading.Thread(target=write, daemon=True).start()
+started = time.time_ns() // 1000
+for index, key in enumerate(KEYS):
+    threading.Thread(target=write, args=(index, key), daemon=True).start()
+    time.sleep(0.02)
 reported = set()
 for _ in sys.stdin:
-    wanted = len(acknowledged) + 20
+    before = counts.copy()
     deadline = time.monotonic() + 180
-    while len(acknowledged) < wanted:
+    while any(counts[key] < before[key] + 2 for key in KEYS):
         assert time.monotonic() < deadline, f"the servers take no writes: {last_error!r}"
         time.sleep(0.05)
     expected = acknowledged.copy()
-    found = {int(number) for key in KEYS for number in retry(lambda: client().smembers(key))}
+    found = {int(number) for key in KEYS for number in retry(lambda: client(key).smembers(key))}
     lost = expected.keys() - found - reported
     reported |= lost
     times = list(expected.values())

@@ -293,10 +293,12 @@ fn broken_certificates_and_a_late_primary_lose_nothing_as_root() {
     let cli = format!("REDISCLI_AUTH={PASSWORD} redis-cli --tls --cacert /etc/good-ca.pem --user admin");
     let expect_refusal = || {
         let drift = fleet.drift(&files.ca_cert());
+        assert_eq!(drift.code, Some(1), "{}", drift.combined_output());
+        // The sentinel's notice is a user.
         assert!(
-            drift.code == Some(1) && drift.out.contains("the renewed TLS files"),
+            drift.out.contains("the renewed TLS files") && drift.out.contains("user refused-certificate"),
             "{}",
-            drift.combined_output()
+            drift.out
         );
     };
 

@@ -17,7 +17,7 @@ use super::node_layout::has_certificates;
 /// The directory of the scripts in the output.
 pub const DIR: &str = "scripts";
 
-/// What container-memcached.sh adds to `listen`.
+/// What memcached-tls.sh adds to `listen` in a container.
 pub const MEMCACHED_RELOAD_LISTENER: &str = "notls:127.0.0.1:21211";
 
 /// A plain script, which is the same for every spec.
@@ -44,7 +44,6 @@ scripts! {
     CONTAINER = "container";
     CONTAINER_CERTIFICATES = "container-certificates";
     CONTAINER_CLUSTER = "container-cluster";
-    CONTAINER_MEMCACHED = "container-memcached";
     CONTAINER_NAMESPACE = "container-namespace";
     CONTAINER_PEERS = "container-peers";
     CONTAINER_REPLICATED = "container-replicated";
@@ -62,7 +61,7 @@ scripts! {
     HOST = "host";
     HOST_CLIENT = "host-client";
     pub KEEP_ROLES = "keep-roles";
-    pub MEMCACHED_RELOAD = "memcached-reload";
+    pub MEMCACHED_TLS = "memcached-tls";
     PEERS = "peers";
     pub PROXY = "proxy";
     ROLES = "roles";
@@ -104,8 +103,7 @@ pub fn names(parts: &[Script]) -> String {
 /// All scripts that a node runs.
 pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     if node.kind() == NodeKind::Memcached {
-        let script = if node.platform().has_containers() { CONTAINER_MEMCACHED } else { MEMCACHED_RELOAD };
-        return Vec::from_iter(memcached_reloads(node).then_some(script));
+        return Vec::from_iter(memcached_reloads(node).then_some(MEMCACHED_TLS));
     }
     let mut scripts = vec![COMMON, START, TOOLS];
     scripts.extend(start_parts(model, node));

@@ -1,17 +1,79 @@
 //! The README's spec for pods, with a stock client that only knows the Service of the primary.
 
+use std::collections::BTreeSet;
+use std::fs;
+use std::time::{Duration, SystemTime};
+
 use cachewright_test_servers::servers::Engine;
+use cachewright_test_servers::tools::run_successfully;
 use serde_json::json;
 
-use super::cluster::{image, in_cluster, server};
-use super::release::Release;
+use super::cluster::{OWN_ADDRESS, bootstrap_script, image, in_cluster, server};
+use super::release::{Release, spread_spec};
 use crate::platforms::stock_writer::StockWriter;
-use crate::platforms::{PASSWORD, readme_spec};
+use crate::platforms::{PASSWORD, Topology, readme_spec};
+use crate::support::cuts::{Cut, Machine};
+
+const PODS: [&str; 3] = ["carts-0", "carts-1", "carts-2"];
+
+fn field(release: &Release, pod: &str, path: &str) -> String {
+    release.kubectl(&format!("get pod {pod} --output=jsonpath={{{path}}}"))
+}
+
+/// The processes of the nodes are also those of this machine.
+fn machine(release: &Release, pod: &str) -> Machine {
+    let uid = field(release, pod, ".metadata.uid");
+    let is_in_pod = |process: &String| {
+        let read = |file: &str| fs::read_to_string(format!("/proc/{process}/{file}")).unwrap_or_default();
+        read("cgroup").contains(&uid) && read("comm").contains("-server")
+    };
+    let mut processes =
+        fs::read_dir("/proc").unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    Machine { address: field(release, pod, ".status.podIP"), process: processes.find(is_in_pod).unwrap() }
+}
+
+/// Cuts the power of the nodes of these pods, and boots them again.
+fn cut_power(release: &Release, pods: &[&str]) {
+    let nodes: BTreeSet<String> = pods.iter().map(|pod| field(release, pod, ".spec.nodeName")).collect();
+    let restarts = |pod: &&str| field(release, pod, ".status.containerStatuses[0].restartCount");
+    let before: Vec<String> = pods.iter().map(restarts).collect();
+    for command in ["power-off", "power-on"] {
+        for node in &nodes {
+            run_successfully(bootstrap_script().args([command, node.trim_prefix("node")]));
+        }
+    }
+    release.wait_until("the containers have started again", || {
+        pods.iter().map(restarts).zip(&before).all(|(now, then)| now != *then)
+    });
+}
+
+/// A primary that has crashed waits for a person, because its replicas may have newer data.
+fn fail_over(release: &Release) {
+    release.wait_for_output("logs carts-0", "cachewright failover");
+    release.succeed("failover carts --yes --accept data-loss,split-brain");
+    release.wait_for_output("logs carts-0", "this server is the primary again");
+    release.settle();
+}
+
+/// Asserts that `fault` only loses writes of the two seconds in which it strikes.
+fn assert_small_loss(writer: &mut StockWriter, name: &str, fault: impl FnOnce()) {
+    let start = SystemTime::now() - Duration::from_secs(2);
+    fault();
+    let lost = writer.lost_writes();
+    println!("README carts: {name}: {} writes lost", lost.len());
+    let first = lost.first().copied().unwrap_or(start);
+    assert!(
+        lost.iter().all(|time| (start..first + Duration::from_secs(2)).contains(time)),
+        "{name}: {lost:?}"
+    );
+}
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
-fn the_service_takes_writes_after_a_new_pod_and_a_failover_as_root() {
-    in_cluster(3, || {
+fn the_readme_loses_little_in_any_fault_as_root() {
+    in_cluster(5, || {
+        assert_first_pods_are_spread();
+
         // The test cluster has its own image, Secret and volumes.
         let readme = readme_spec("# pods.toml").replace("\"shop\"", "'test'").replace("CARTS_", "APP_");
         let readme = readme.replace("9.0", &server(Engine::Valkey).minor());
@@ -33,12 +95,31 @@ fn the_service_takes_writes_after_a_new_pod_and_a_failover_as_root() {
             assert!(!has_given_up_itself, "{log}");
         }
 
-        release.try_exec("carts-0", "kill -9 $(REDISCLI_AUTH=$APP_PASSWORD valkey-cli INFO | sed -n 's/^process_id:\\([0-9]*\\).*/\\1/p')");
-        release.wait_for_output("logs carts-0", "cachewright failover");
-        release.succeed("failover carts --yes --accept data-loss,split-brain");
-        release.wait_for_output("logs carts-0", "this server is the primary again");
+        // Nothing promotes a replica, so no cut loses a write.
+        for cut in Cut::COMMON {
+            cut.happen(PODS.map(|pod| machine(&release, pod)).each_ref(), OWN_ADDRESS, || ());
+            writer.assert_nothing_lost();
+            release.wait_for_no_drift();
+        }
+
+        assert_small_loss(&mut writer, "a crash", || {
+            release.try_exec("carts-0", "kill -9 $(REDISCLI_AUTH=$APP_PASSWORD valkey-cli INFO | sed -n 's/^process_id:\\([0-9]*\\).*/\\1/p')");
+            fail_over(&release);
+        });
         assert!(release.kubectl("logs carts-0").contains("set aside"));
-        let lost = writer.lost_writes();
-        assert!(lost.len() <= 2, "{lost:?}");
+        assert_small_loss(&mut writer, "its node loses power", || {
+            cut_power(&release, &PODS[..1]);
+            fail_over(&release);
+        });
+        assert_small_loss(&mut writer, "all nodes lose power", || cut_power(&release, &PODS));
+        release.settle();
     });
+}
+
+/// The first pod of each shard is its primary. A node with two of them would stop the cluster when it fails.
+fn assert_first_pods_are_spread() {
+    let release = Release::install("spread", &spread_spec(Topology::Cluster, Engine::Valkey));
+    let nodes: BTreeSet<String> =
+        (1..=3).map(|shard| field(&release, &format!("cache-{shard}-0"), ".spec.nodeName")).collect();
+    assert_eq!(nodes.len(), 3, "{nodes:?}");
 }

@@ -105,8 +105,14 @@ impl Release {
 
     #[track_caller]
     pub(super) fn wait_for_output(&self, line: &str, wanted: &str) {
-        let found = try_until(TIMEOUT, || self.try_kubectl(line).contains(wanted).then_some(()));
-        assert!(found.is_some(), "`kubectl {line}` never printed {wanted:?}");
+        self.wait_until(&format!("`kubectl {line}` prints {wanted:?}"), || {
+            self.try_kubectl(line).contains(wanted)
+        });
+    }
+
+    #[track_caller]
+    pub(super) fn wait_until(&self, what: &str, condition: impl Fn() -> bool) {
+        assert!(try_until(TIMEOUT, || condition().then_some(())).is_some(), "{}: {what}", self.namespace);
     }
 
     pub(super) fn set_secret(&self, name: &str, value: &str) {

@@ -9,11 +9,10 @@ use serde_json::json;
 use super::install::{Fleet, cut_power};
 use crate::platforms::PASSWORD;
 use crate::platforms::stock_writer::StockWriter;
+use crate::support::cuts::Cut;
 use crate::support::hosts::TestHost;
 
 const LOSS_IN_A_CRASH: Duration = Duration::from_secs(2);
-/// How long a cut goes on after the failover. Without a limit, its loss would grow by this much.
-const CUT_AFTER_FAILOVER: Duration = Duration::from_secs(10);
 /// After a split vote, sentinels wait twice their `failover-timeout`.
 const TIMEOUT: Duration = Duration::from_mins(8);
 
@@ -23,24 +22,6 @@ pub(super) enum Failover {
     /// With the name of the primary.
     Sentinel(&'static str),
     Cluster,
-}
-
-/// What a partition separates from the host of a primary.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Cut {
-    /// The other hosts. The client reaches all.
-    Peers,
-    /// The other hosts, which the client cannot reach either.
-    PeersWithClientInside,
-    PeersAndClient,
-    /// The other hosts get nothing from it.
-    OneWay,
-    /// The other hosts, three times, with a moment in between.
-    Flapping,
-    OnlySentinels,
-    OnlyReplicas,
-    /// One other host, which is cut off from everything.
-    Minority,
 }
 
 struct Node<'f> {
@@ -189,7 +170,8 @@ impl<'f> Set<'f> {
         }
     }
 
-    pub(super) fn survive_all_faults(&self) {
+    /// Returns the client, which goes on writing.
+    pub(super) fn survive_a_crash(&self) -> StockWriter {
         self.settle();
         let mut writer = self.writer();
 
@@ -199,13 +181,17 @@ impl<'f> Set<'f> {
         primary.host.run(&format!("kill -9 {process}"));
         self.recover();
         self.assert_loss(&mut writer, "a crash", LOSS_IN_A_CRASH);
+        writer
+    }
+
+    pub(super) fn survive_all_faults(&self) {
+        let mut writer = self.survive_a_crash();
 
         cut_power(&[self.primaries()[0].host]);
         self.recover();
         self.assert_loss(&mut writer, "its host loses power", LOSS_IN_A_CRASH);
 
-        let mut cuts =
-            vec![Cut::Peers, Cut::PeersWithClientInside, Cut::PeersAndClient, Cut::OneWay, Cut::Flapping];
+        let mut cuts = Cut::COMMON.to_vec();
         if matches!(self.failover, Failover::Sentinel(_)) {
             cuts.extend([Cut::OnlySentinels, Cut::OnlyReplicas, Cut::Minority]);
         }
@@ -259,59 +245,15 @@ impl<'f> Set<'f> {
             self.spread_primaries();
         }
         let host = self.primaries()[0].host;
-        let others: Vec<&TestHost> =
-            self.fleet.hosts().iter().filter(|other| other.name != host.name).collect();
+        let mut hosts: Vec<&TestHost> = self.fleet.hosts().iter().collect();
+        hosts.sort_by_key(|other| other.name != host.name);
         let client = format!("{}.1", host.address.rsplit_once('.').unwrap().0);
-        let peers = format!("{}, {}", others[0].address, others[1].address);
-        let drop_links = |host: &TestHost, addresses: &str| {
-            host.drop_packets(
-                &[format!("ip saddr {{ {addresses} }}")],
-                &[format!("ip daddr {{ {addresses} }}")],
-            );
-        };
-        let heal = || self.fleet.hosts().iter().for_each(|host| host.drop_packets(&[], &[]));
-        match cut {
-            Cut::Peers => drop_links(host, &peers),
-            Cut::PeersWithClientInside => {
-                for other in &others {
-                    drop_links(other, &format!("{}, {client}", host.address));
-                }
-            }
-            Cut::PeersAndClient => drop_links(host, &format!("{peers}, {client}")),
-            Cut::OneWay => others
-                .iter()
-                .for_each(|other| other.drop_packets(&[format!("ip saddr {}", host.address)], &[])),
-            Cut::Flapping => {
-                for _ in 0..3 {
-                    drop_links(host, &peers);
-                    hold(Duration::from_secs(8));
-                    heal();
-                    hold(Duration::from_secs(4));
-                }
-                return;
-            }
-            Cut::OnlySentinels | Cut::OnlyReplicas => {
-                // Sentinels and replicas connect to the same port, so only their process tells them apart.
-                for other in &others {
-                    let ports = client_ports(other, cut == Cut::OnlySentinels, &host.address);
-                    let known = format!("ip daddr {} tcp sport {{ {ports} }}", host.address);
-                    // A connection that is opened again must fail too.
-                    let new = format!("ip daddr {} tcp dport 6379 tcp flags syn", host.address);
-                    other.drop_packets(&[], &[known, new]);
-                }
-            }
-            Cut::Minority => {
-                drop_links(others[0], &format!("{}, {}, {client}", host.address, others[1].address));
-            }
-        }
-        if self.failover != Failover::Manual && !matches!(cut, Cut::OnlyReplicas | Cut::Minority) {
+        cut.happen([0, 1, 2].map(|index| hosts[index].machine()).each_ref(), &client, || {
             self.wait_until("a replica has taken over", || {
-                self.primaries().iter().filter(|node| node.host.name != host.name).count()
-                    == self.primary_count()
+                let elsewhere = self.primaries().iter().filter(|node| node.host.name != host.name).count();
+                self.failover == Failover::Manual || elsewhere == self.primary_count()
             });
-        }
-        hold(CUT_AFTER_FAILOVER);
-        heal();
+        });
     }
 
     /// The primary and one more host lose their uplink, and the operator promotes the third. Its writes must stay.
@@ -322,7 +264,7 @@ impl<'f> Set<'f> {
         let last = others.next().unwrap();
         for host in lost {
             let outside = format!("!= {{ {}, {}, 127.0.0.1 }}", lost[0].address, lost[1].address);
-            host.drop_packets(&[format!("ip saddr {outside}")], &[format!("ip daddr {outside}")]);
+            host.machine().drop_packets(&[format!("ip saddr {outside}")], &[format!("ip daddr {outside}")]);
         }
         self.wait_until("the replica has lost its primary", || {
             self.info(last).contains("master_link_status:down")
@@ -338,7 +280,7 @@ impl<'f> Set<'f> {
         );
         assert_eq!(last.host.run(&format!("{cli} SET after-failover 1")), "OK");
         for host in lost {
-            host.drop_packets(&[], &[]);
+            host.machine().heal();
         }
         self.settle();
         assert_eq!(primary.run(&format!("{cli} GET after-failover")), "1");
@@ -346,23 +288,4 @@ impl<'f> Set<'f> {
         self.fleet.operate(&["apply", "--accept=downtime"]);
         assert!(last.host.run(&format!("{cli} CONFIG GET min-replicas-to-write")).ends_with('1'));
     }
-}
-
-/// The length of a fault is its input, and nothing to wait for.
-fn hold(duration: Duration) {
-    std::thread::sleep(duration);
-}
-
-/// The ports from which the sentinel or the server of a host is connected to the server at `address`, separated by commas.
-fn client_ports(host: &TestHost, of_sentinel: bool, address: &str) -> String {
-    let octets: Vec<u8> = address.split('.').map(|octet| octet.parse().unwrap()).collect();
-    let remote = format!("{:08X}:18EB", u32::from_le_bytes(octets.try_into().unwrap()));
-    let port = if of_sentinel { 26379 } else { 6379 };
-    let script = format!(
-        "sockets=$(ls -l /proc/$(pgrep -f '^[^ ]*-server [^ ]*:{port}( |$)')/fd)
-        awk '$3 == \"{remote}\" {{ print $2, $10 }}' /proc/net/tcp | while read -r local inode; do
-            case $sockets in *\"[$inode]\"*) echo $((0x${{local#*:}})) ;; esac
-        done"
-    );
-    host.run(&script).lines().collect::<Vec<_>>().join(", ")
 }

@@ -15,6 +15,10 @@ use crate::platforms::{PASSWORD, readme_spec};
 use crate::support::cli::cachewright;
 use crate::support::hosts::{TestHost, TestHosts};
 
+/// What a spec calls a host.
+pub(super) type AddressOf = fn(&TestHost) -> String;
+const IP_ADDRESS: AddressOf = |host| host.address.clone();
+
 /// Every secret has the value [`PASSWORD`].
 pub(super) struct Fleet {
     pub(super) name: String,
@@ -29,7 +33,7 @@ pub(super) struct Fleet {
 
 impl Fleet {
     /// Starts the hosts, and gives them the files that a spec expects from its user.
-    fn new(name: &str, server: &'static Server, spec: &str) -> Self {
+    fn new(name: &str, server: &'static Server, spec: &str, address: AddressOf) -> Self {
         let all = TestHosts::with_debian_packages(3);
         let names: Vec<String> = all.hosts.iter().map(|host| format!("IP:{}", host.address)).collect();
         let certificates = Certificates::generate().issue(Terms {
@@ -55,7 +59,7 @@ impl Fleet {
         // The third number of an example's address is its zone.
         let spec =
             Regex::new(r"10\.0\.(\d)\.\d+").unwrap().replace_all(spec, |found: &regex::Captures<'_>| {
-                all.hosts[found[1].parse::<usize>().unwrap().saturating_sub(1)].address.clone()
+                address(&all.hosts[found[1].parse::<usize>().unwrap().saturating_sub(1)])
             });
         let spec = spec.into_owned();
         let dir = TempDir::new().unwrap();
@@ -69,7 +73,7 @@ impl Fleet {
         let service =
             format!("${{0}}service = {{ user = 'redis', binary = '{}' }}\n", server.binary.display());
         let tables = Regex::new(r"(?m)^\[(redis|valkey|sentinels)\.\w+\]\n").unwrap();
-        let fleet = Fleet::new(name, server, &tables.replace_all(&starter, service));
+        let fleet = Fleet::new(name, server, &tables.replace_all(&starter, service), IP_ADDRESS);
         fleet.operate(&["apply"]);
         fleet
     }
@@ -106,7 +110,8 @@ impl Fleet {
             return;
         };
         let (address, port) = node.split_once('-').unwrap_or((node, "6379"));
-        let host = self.hosts().iter().find(|host| host.address == address).unwrap_or(&self.hosts()[0]);
+        let is_named = |host: &&TestHost| host.address == address || host.dns_name() == address;
+        let host = self.hosts().iter().find(is_named).unwrap_or(&self.hosts()[0]);
         let unit = format!("{deployment}-{port}");
         let installed = format!("/var/lib/redis/{unit}.conf");
         let binary = self.server.binary.display();
@@ -129,8 +134,12 @@ impl Fleet {
 
 /// Installs these directories of the plain files of a spec in the README, and runs the bootstrap.sh of the first.
 pub(super) fn readme_files(dirs: &[&str], server: &'static Server) -> Fleet {
+    readme_files_at(IP_ADDRESS, dirs, server)
+}
+
+pub(super) fn readme_files_at(address: AddressOf, dirs: &[&str], server: &'static Server) -> Fleet {
     let spec = readme_spec(if dirs == ["cache"] { "[redis.cache]" } else { "# prod.toml" });
-    let mut fleet = Fleet::new(&format!("README {}", dirs[0]), server, &spec);
+    let mut fleet = Fleet::new(&format!("README {}", dirs[0]), server, &spec, address);
     run_successfully(fleet.cachewright().args(["render", "-o", "out"]));
     let out = fleet.dir.path().join("out");
     for (path, bytes) in tree(&out).iter().filter(|(path, _)| dirs.iter().any(|dir| path.starts_with(dir))) {

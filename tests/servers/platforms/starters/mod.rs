@@ -7,8 +7,9 @@ mod install;
 use cachewright_test_servers::servers::{Engine, Servers};
 
 use self::faults::{Failover, Set};
-use self::install::{Fleet, cut_power, readme_files};
+use self::install::{Fleet, cut_power, readme_files, readme_files_at};
 use super::PASSWORD;
+use crate::support::hosts::TestHost;
 
 fn sentinel_starter(name: &str, engine: Engine, version: &str) {
     let fleet = Fleet::from_starter(name, Servers::get(engine, version));
@@ -105,4 +106,12 @@ fn every_starter_and_the_readme_lose_little_in_any_fault_as_root() {
         scope.spawn(cluster_starter);
         scope.spawn(replicated_starter);
     });
+}
+
+#[test]
+#[ignore = "needs root and Docker: run scripts/test --faults"]
+fn plain_files_work_with_host_names_as_root() {
+    let server = Servers::get_or_newer(Engine::Redis, "8.2");
+    let fleet = readme_files_at(TestHost::dns_name, &["sessions", "sentinels-main"], server);
+    Set::new(&fleet, &[6379], Failover::Sentinel("mymaster"), ("web", "session:")).survive_a_crash();
 }

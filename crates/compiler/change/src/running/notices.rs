@@ -1,14 +1,19 @@
-//! What our scripts tell `drift`, which has no access to the host. They put it into a setting of the server.
+//! What our scripts tell `drift`, which has no access to the host. They put it into a setting of the server, or
+//! into the name of a user.
 
 use cachewright_model::{ReadConfig, ServerConfig};
 use cachewright_servers::names::{DIR, PROC_TITLE_TEMPLATE};
 
-use crate::types::{Action, Change, ComparedValue};
+use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
-/// The directory in which certificates.sh keeps a copy of the last TLS files that worked.
+/// The directory in which certificates.sh and memcached-tls.sh keep a copy of the last TLS files that worked.
 const ACCEPTED_FILES: &str = "/.accepted/";
 const REFUSED_RENEWAL: &str = "the renewed TLS files were refused, and the server keeps its old certificate. Its log says \
                                why: see `cachewright explain tls#renew-a-certificate`";
+const RUNS_ON_COPIES: &str = "the renewed TLS files were refused at the server's start, so it runs on a copy of files that \
+                              worked. Its log says why: see `cachewright explain tls#renew-a-certificate`";
+/// See `report_refusal` in certificates.sh.
+const REFUSAL_NOTICE: &str = "refused-certificate";
 
 pub(super) fn explain(changes: &mut [Change], running: &ServerConfig) {
     for change in changes {
@@ -17,6 +22,12 @@ pub(super) fn explain(changes: &mut [Change], running: &ServerConfig) {
         } else if is_accepted_copy(&change.live) {
             // `CONFIG SET` would load the refused files. A start tries them first.
             change.action = Some(Action::Restart);
+            change.note = Some(RUNS_ON_COPIES.to_owned());
+        } else if change.class == ChangeClass::NotInSpec
+            && matches!(&change.subject, Subject::User(name) if name == REFUSAL_NOTICE)
+        {
+            // Nobody can log in as this user, so its removal locks nobody out.
+            change.hazard = None;
             change.note = Some(REFUSED_RENEWAL.to_owned());
         }
     }
@@ -27,14 +38,14 @@ fn explain_title(change: &mut Change, running: &ServerConfig) {
     let title = running.text(PROC_TITLE_TEMPLATE).unwrap_or_default();
     let mut notes = Vec::new();
     for word in title.split(' ') {
-        // See `keep_unreplicated_data` in crashes.sh, and `report_refusal` in certificates.sh.
+        // See `keep_unreplicated_data` in crashes.sh.
         if let Some(dir) = word.strip_prefix("set-aside=") {
             notes.push(format!(
                 "writes may be lost: this server stopped as the primary, and a replica that may lack its last writes \
                  replaced it. Its data was set aside in {}/{dir}: see `cachewright explain rollout#data-that-was-set-aside`",
                 running.text(DIR).unwrap_or_default()
             ));
-        } else if word == "refused-certificate" {
+        } else if word == REFUSAL_NOTICE {
             notes.push(REFUSED_RENEWAL.to_owned());
         }
     }

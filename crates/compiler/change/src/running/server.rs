@@ -69,7 +69,7 @@ pub(super) fn compare(
     changes
 }
 
-/// Whether memcached's `listen` only differs by the address that container-memcached.sh adds.
+/// Whether memcached's `listen` only differs by the address that memcached-tls.sh adds.
 fn is_reload_listener(change: &Change) -> bool {
     let declared =
         if change.class == ChangeClass::NotInSpec { "*".to_owned() } else { change.wanted.to_string() };

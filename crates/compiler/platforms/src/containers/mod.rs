@@ -39,6 +39,7 @@ struct Context<'a> {
     /// The Kubernetes Secret with all passwords and files.
     secret: &'a str,
     stop_seconds: u32,
+    reload_listener: &'a str,
     zones: Option<usize>,
     workloads: &'a [Workload],
     /// The scripts that any of the workloads needs.
@@ -100,6 +101,7 @@ pub(crate) fn render_manifest(
         namespace: model.namespace.as_ref().map_or("", |name| &name.value),
         secret: project,
         stop_seconds: STOP_SECONDS,
+        reload_listener: cachewright_render::scripts::MEMCACHED_RELOAD_LISTENER,
         zones: platform.capabilities().zones,
         workloads,
         scripts: workloads.iter().flat_map(|workload| &workload.scripts).collect(),

@@ -7,9 +7,7 @@ use cachewright_render::memcached::option_value;
 use cachewright_render::{
     NodeLayout, RenderErrorKind, Renderer, UnitDirs, node_dirs, normalize, scripts, start_stamp,
 };
-use cachewright_servers::names::{
-    AUTH_FILE, CONN_LIMIT, DAEMON, LOCK_MEMORY, MEMORY_FILE, PIDFILE, SSL_CHAIN_CERT, SSL_KEY, USER,
-};
+use cachewright_servers::names::{CONN_LIMIT, DAEMON, LOCK_MEMORY, MEMORY_FILE, PIDFILE, USER};
 use cachewright_servers::text::systemd::{escape_value, quote_exec};
 use serde::Serialize;
 
@@ -35,16 +33,23 @@ struct MemcachedUnit<'a> {
     user: &'a str,
     /// `None` for the primary group of the user.
     group: Option<&'a str>,
-    /// `ExecStart=`.
+    /// The command line of memcached.
     start: &'a str,
-    /// `ExecReload=`.
-    reload: Option<String>,
+    reload: Option<Reload>,
     /// `LimitNOFILE=`.
     files: u64,
     lock_memory: bool,
     memory_file: Option<String>,
     dirs: UnitDirs,
     privileges: Privileges,
+}
+
+/// What a unit needs for memcached-tls.sh.
+#[derive(Debug, Clone, Serialize)]
+struct Reload {
+    script: String,
+    /// Where the server takes TLS, as seen from its own host.
+    address: String,
 }
 
 /// The unit of one server, started with these arguments.
@@ -83,7 +88,7 @@ pub(super) fn render_unit(
         user: &deployment.service.user,
         group: deployment.service.group.as_deref(),
         start: &start,
-        reload: reload_command(model, &any_node)?,
+        reload: reload(model, &any_node)?,
         files: connections.max(Service::MIN_OPEN_FILES),
         lock_memory: node.overrides.get(LOCK_MEMORY).is_some(),
         memory_file: option_value(node, MEMORY_FILE).map(comment_text),
@@ -99,34 +104,25 @@ pub(super) fn render_unit(
 }
 
 /// `None` if the server has no certificate that a script can reload.
-fn reload_command(model: &Model, node: &AnyNode<'_>) -> Result<Option<String>, RenderErrorKind> {
-    let Some(certificate) = option_value(node.node, SSL_CHAIN_CERT) else { return Ok(None) };
-    let Some(listener) = node.listen_addresses().into_iter().find(|entry| !entry.is_without_tls) else {
-        return Ok(None);
-    };
-    if !scripts::memcached_reloads(node) {
-        return Ok(None);
-    }
+fn reload(model: &Model, node: &AnyNode<'_>) -> Result<Option<Reload>, RenderErrorKind> {
+    let listener = node.listen_addresses().into_iter().find(|entry| !entry.is_without_tls);
+    let Some(listener) = listener.filter(|_| scripts::memcached_reloads(node)) else { return Ok(None) };
     let host = if is_wildcard(listener.host) { "localhost" } else { listener.host };
     let address = Address::new(host, listener.port.unwrap_or(node.node.port)).to_string();
     let script =
-        format!("{}/{}", NodeLayout::new(model, node).install_dir, scripts::MEMCACHED_RELOAD.file_name());
-    // Without `ssl_key`, the key is in the file of the certificate.
-    let key = option_value(node.node, SSL_KEY).unwrap_or(certificate);
-    let words = [&script, &address, certificate, key].into_iter().chain(option_value(node.node, AUTH_FILE));
-    let quoted =
-        words.map(|word| quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(word, cause)));
-    Ok(Some(quoted.collect::<Result<Vec<_>, _>>()?.join(" ")))
+        format!("{}/{}", NodeLayout::new(model, node).install_dir, scripts::MEMCACHED_TLS.file_name());
+    Ok(Some(Reload { script: quote(&script)?, address: quote(&address)? }))
 }
 
-/// The value of `ExecStart=`.
+fn quote(word: &str) -> Result<String, RenderErrorKind> {
+    quote_exec(word).map_err(|cause| RenderErrorKind::unrepresentable(word, cause))
+}
+
 fn start_command(deployment: &Deployment, node: &Node, args: &[String]) -> Result<String, RenderErrorKind> {
     let mut command = deployment.service.binary.clone();
     for arg in args {
         command.push(' ');
-        command.push_str(
-            &quote_exec(arg).map_err(|cause| RenderErrorKind::unrepresentable(arg.as_str(), cause))?,
-        );
+        command.push_str(&quote(arg)?);
     }
     // memcached refuses to run as root without this option.
     if matches!(deployment.service.user.as_str(), "root" | "0") && option_value(node, USER).is_none() {
