@@ -10,9 +10,9 @@ will_be_primary() { ! grep -q '^replicaof ' "$working"; }
 find_obstacle() { :; }
 maintain() { :; }
 
-# choose_account COMMAND...: sets `account` if a command for `host` needs another login than the admin's.
+# choose_account HOST COMMAND: sets `account` if the command needs another login than the admin's.
 choose_account() {
-    case $host:$1 in
+    case $1:$2 in
         # An admin may lack the channel of the sentinels.
         *:PUBLISH | *:SUBSCRIBE) account=$sentinel_login ;;
         "$own_host":*) ;;

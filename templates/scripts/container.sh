@@ -27,7 +27,7 @@ esac
 ask() (
     host=$1 to_port=$2 IFS=$newline account=''
     shift 2
-    choose_account "$@"
+    choose_account "$host" "$1"
     user=$login source=$login_secret
     case $account in *' '*) user=${account%% *} source=${account#* } ;; esac
     unset -v REDISCLI_AUTH

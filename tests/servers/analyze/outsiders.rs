@@ -20,7 +20,10 @@ fn fails_over(site: &Site) -> Value {
 #[ignore = "needs servers, and is heavy: run scripts/test --faults"]
 fn heavy_a_dead_replica_does_not_hide_one_outside_the_spec() {
     let server = Servers::get(Engine::Redis, "7.4");
-    let site = Site::local(Spec::new(server, Topology::Sentinel));
+    let mut spec = Spec::new(server, Topology::Sentinel);
+    // Otherwise the last replica would refuse writes after a failover.
+    spec.set("min-replicas-to-write", 0);
+    let site = Site::local(spec);
     site.crash("h3");
     wait::until("h2 would take over", || fails_over(&site)["answer"] == "yes");
 

@@ -392,7 +392,7 @@ fn a_server_on_another_port_does_not_share_its_snapshot_with_the_package_as_root
     let host = &team.all.hosts[0];
     let spec = format!(
         "name = 'shop'\nhosts.h1.address = '{}'\n[redis.cache]\nversion = '7.0'\nhosts = ['h1']\nport = 6380\n\
-         data-dir = '/var/lib/redis'\ndata-dir-shared = true\nconfig.requirepass.env = 'PASSWORD'",
+         data-dir = '/var/lib/redis'\ndata-dir-shared = true\nconfig.requirepass.env = 'PASSWORD'\nconfig.maxmemory = 0",
         host.address
     );
     write(&team.dir.path().join("shop.toml"), spec.as_bytes(), 0o644);

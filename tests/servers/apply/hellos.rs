@@ -94,7 +94,7 @@ enum Learned {
 /// Runs a switchover that must succeed.
 #[track_caller]
 fn switch_to(site: &Site, to: &str) -> Learned {
-    let run = site.run(&["failover", "cache", "--to", to, "--yes", "--accept=data-loss"]);
+    let run = site.run(&["failover", "cache", "--to", to, "--yes", "--accept=data-loss,downtime"]);
     assert_eq!(run.code, Some(0), "{}", run.combined_output());
     assert_primary(site, to);
     if run.err.contains(WARNING) { Learned::ByMonitoringAgain } else { Learned::FromMessage }

@@ -367,7 +367,7 @@ fn long_run_hosts_get_no_secret_from_plan_and_no_connection_without_trust_as_roo
 fn a_break_in_on_one_host_reaches_neither_root_nor_another_host_as_root() {
     let hosts = TestHosts::with_debian_packages(2);
     let other = format!(
-        "[hosts.h2]\naddress = \"{}\"\n[redis.other]\nversion = \"7.0\"\nhosts = [\"h2\"]\nport = 6400\n\
+        "[hosts.h2]\naddress = \"{}\"\n[redis.other]\nversion = \"7.0\"\nhosts = [\"h2\"]\nport = 6400\nconfig.maxmemory = 0\n\
          users.admin = {{ password.env = \"KEY\", rules = \"~* +@all\" }}",
         hosts.hosts[1].address
     );

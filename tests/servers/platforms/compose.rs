@@ -410,7 +410,7 @@ fn a_loading_server_is_alive_but_not_ready_as_root() {
         format!(
             "format = 1\nname = 'test'\nplatform = 'compose'\n[redis.cache]\nversion = '7.4'\ntopology = 'standalone'\n\
              container.image = '{image}'\nusers.app = {{ password.env = 'APP_PASSWORD', rules = '~* +@all' }}\n\
-             config = {{ key-load-delay = 30_000, loading-process-events-interval-bytes = 1024 }}\n\
+             config = {{ appendonly = false, key-load-delay = 30_000, loading-process-events-interval-bytes = 1024 }}\n\
              [memcached.fragments]\nversion = '1.6'\ncontainer.image = '{image}'\n"
         )
     });

@@ -100,6 +100,46 @@ fn bootstrap_never_drops_the_keys_of_an_unknown_server() {
     assert_eq!(project.run(&format!("cli -p {third} GET own"), 0), "1\n");
 }
 
+/// The old primary and a replica were down during a failover, and come back as a set of their own.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn bootstrap_never_demotes_the_primary_that_the_sentinels_name() {
+    let ports = Port::reserve_range(6, false);
+    let mut project = watched(Servers::get(Engine::Redis, "7.4"), &ports, ["", ""]);
+    let [first, second, third, sentinel] = [0, 1, 2, 3].map(|index| ports[index].number());
+    project.run("cachewright render -o out", 0);
+    for port in [first, second, third] {
+        project
+            .spawn(&format!("redis-server out/cache/127.0.0.1-{port}/redis.conf --min-replicas-to-write 0"));
+    }
+    project.wait_for(&format!("cli -p {second} SET newer 1 | grep OK"));
+    project.wait_for(&format!(
+        "cli -p {third} REPLICAOF 127.0.0.1 {first}; cli -p {first} INFO | grep state=online"
+    ));
+    let file = format!("out/sentinels-main/127.0.0.1-{sentinel}/sentinel.conf");
+    project.spawn(&format!(
+        "sed -i '/^sentinel monitor/s/{first}/{second}/' {file} && redis-server {file} --sentinel"
+    ));
+
+    assert!(project.run("out/cache/bootstrap.sh", 1).contains("may be the real primary"));
+    assert_eq!(project.run(&format!("cli -p {second} GET newer"), 0), "1\n");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn bootstrap_joins_a_replica_that_has_restarted_without_its_role() {
+    let ports = Port::reserve_range(6, false);
+    let mut project = watched(Servers::get(Engine::Redis, "7.4"), &ports, ["", ""]);
+    let [first, second] = [0, 1].map(|index| ports[index].number());
+    project.start();
+    project.run(&format!("cli -p {first} SET kept 1; cachewright render -o new"), 0);
+    project.wait_for(&format!("cli -p {second} GET kept | grep 1 && cli -p {second} SHUTDOWN"));
+    project.wait_for(&format!("! cli -p {second} PING"));
+    project.spawn(&format!("redis-server new/cache/127.0.0.1-{second}/redis.conf"));
+    project.run("out/cache/bootstrap.sh", 0);
+    assert!(project.run(&format!("cli -p {second} ROLE"), 0).starts_with("slave"));
+}
+
 /// All files are installed again after a failover, while every server and sentinel is down.
 #[test]
 #[ignore = "needs servers: run scripts/test"]

@@ -191,6 +191,12 @@ impl SettingComparison<'_> {
             SAVE if self.is_running() && matches!(new.origin, ValueOrigin::Derived(Derivation::Cache, _)) => {
                 Change { hazard: None, ..change }.note(RESTARTS_COLD)
             }
+            DBFILENAME if self.is_running() && matches!(new.origin, ValueOrigin::Derived(Derivation::Cache, _)) => {
+                Change { hazard: None, ..change }.note(
+                    "with the old name, a restart would load an outdated snapshot. The cache keeps its keys until you \
+                     restart it on the new file, and then starts empty",
+                )
+            }
             _ if self.configures_disabled_feature() => Change { hazard: None, ..change },
             // The users in the file are usually compared instead. But a spec does not read a sentinel's file, so the
             // effect is unknown.

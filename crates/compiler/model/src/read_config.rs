@@ -2,7 +2,9 @@
 
 use std::borrow::Borrow;
 
-use cachewright_servers::names::{self, APPENDONLY, PRELOAD_FILE, SAVE, SHUTDOWN_ON_SIGTERM};
+use cachewright_servers::names::{
+    self, APPENDONLY, PRELOAD_FILE, SAVE, SHUTDOWN_ON_SIGTERM, TLS_AUTH_CLIENTS_USER,
+};
 use cachewright_servers::value::{SavePoint, Value};
 
 use crate::NodeKind;
@@ -61,6 +63,11 @@ pub trait ReadConfig {
             Value::Flags(words) => words.contains(&word),
             _ => false,
         }
+    }
+
+    /// Whether it is known to log a client in as the user that its certificate names.
+    fn has_certificate_logins(&self) -> bool {
+        self.enum_value(TLS_AUTH_CLIENTS_USER).is_some_and(|field| field != "off")
     }
 
     fn save_points(&self) -> Option<Vec<SavePoint>> {

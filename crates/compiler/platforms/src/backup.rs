@@ -11,7 +11,6 @@ use cachewright_render::{
     BackupUnits, FileLocation, InstallPolicy, NodeLayout, Renderer, SecretLocation, SecretSlot,
     WORLD_READABLE_MODE, client_binary, scripts, secrets,
 };
-use cachewright_servers::catalog::directive;
 use cachewright_servers::names::{
     CLUSTER_DATABASES, DATABASES, LOADMODULE, SANITIZE_DUMP_PAYLOAD, TLS_CLIENT_KEY_FILE_PASS,
     TLS_KEY_FILE_PASS,
@@ -117,10 +116,7 @@ fn temporary_server_settings(node: &AnyNode<'_>) -> Vec<String> {
     let databases = [DATABASES, CLUSTER_DATABASES].into_iter().filter_map(|name| config.number(name)).max();
     let mut lines = Vec::from_iter(databases.map(|count| format!("{DATABASES} {count}")));
     // Without this, a server loads a malformed value, and only crashes when a client reads it.
-    let target = node.target();
-    if directive(target.engine, SANITIZE_DUMP_PAYLOAD)
-        .is_some_and(|known| known.at(target.versions.first).is_some())
-    {
+    if node.target().has_directive(SANITIZE_DUMP_PAYLOAD) {
         lines.push(format!("{SANITIZE_DUMP_PAYLOAD} yes"));
     }
     for module in node.setting(LOADMODULE).iter().flat_map(|setting| setting.value.values()) {

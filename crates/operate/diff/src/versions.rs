@@ -54,7 +54,7 @@ pub(super) fn version_change(servers: &ServerPair<'_, '_>) -> Option<Change> {
     }
     if has_data_files && compatibility.format == Some(DataFormat::Unreadable) {
         // Older versions do not look for append-only files in a directory.
-        let misses_aof = has_setting(old, APPENDDIRNAME) && !has_setting(new, APPENDDIRNAME);
+        let misses_aof = old.has_directive(APPENDDIRNAME) && !new.has_directive(APPENDDIRNAME);
         return Some(change.risky(incompatible_data(&old_name, &new_name, misses_aof)));
     }
 
@@ -77,7 +77,7 @@ pub(super) fn version_change(servers: &ServerPair<'_, '_>) -> Option<Change> {
         ));
     }
     // The check of the locale came with this setting.
-    let starts_to_check_locale = !has_setting(old, LOCALE_COLLATE) && has_setting(new, LOCALE_COLLATE);
+    let starts_to_check_locale = !old.has_directive(LOCALE_COLLATE) && new.has_directive(LOCALE_COLLATE);
     if starts_to_check_locale
         && servers.inherits_locale
         && wanted.text(LOCALE_COLLATE).as_deref().is_none_or(str::is_empty)
@@ -96,10 +96,6 @@ pub(super) fn version_change(servers: &ServerPair<'_, '_>) -> Option<Change> {
         notes.push("restart replicas first: a replica on the old version may be unable to replicate from a primary on the new one".to_owned());
     }
     Some(if notes.is_empty() { change } else { change.note(notes.join("; ")) })
-}
-
-fn has_setting(target: &Target, name: &str) -> bool {
-    directive(target, name).is_some_and(|found| found.at(target.versions.first).is_some())
 }
 
 /// The versions that load the data files of a minor: `redis 8.10 and later`.

@@ -26,7 +26,7 @@ pub(super) fn explain(changes: &mut [Change], running: &ServerConfig) {
         } else if change.class == ChangeClass::NotInSpec
             && matches!(&change.subject, Subject::User(name) if name == REFUSAL_NOTICE)
         {
-            // Nobody can log in as this user, so its removal locks nobody out.
+            // This user is turned off, so its removal locks no client out.
             change.hazard = None;
             change.note = Some(REFUSED_RENEWAL.to_owned());
         }

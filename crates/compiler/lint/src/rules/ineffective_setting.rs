@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
 use cachewright_model::{Deployment, Model, Origin, Setting, SettingValue};
-use cachewright_servers::catalog::{DirectiveGroup, SettingOwner, directive};
+use cachewright_servers::catalog::{DirectiveGroup, SettingOwner};
 use cachewright_servers::names::{
     CLUSTER_DATABASES, CLUSTER_ENABLED, CLUSTER_REPLICA_NO_FAILOVER, DATABASES, REPLICA_PRIORITY,
 };
@@ -91,9 +91,7 @@ fn check_databases(servers: &Deployment, setting: &Setting) -> Option<NoEffect> 
     if number <= 1 {
         return None;
     }
-    let has_cluster_databases = directive(servers.target, CLUSTER_DATABASES)
-        .is_some_and(|definition| definition.at(servers.target.versions.first).is_some());
-    Some(if has_cluster_databases {
+    Some(if servers.target.has_directive(CLUSTER_DATABASES) {
         NoEffect {
             reason: "in a cluster, `cluster-databases` sets the number, by default 1",
             help: Some("write `cluster-databases`, or remove it".into()),

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
 use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::runtime::{Runtime, Storage};
 use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
@@ -18,6 +18,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     for deployment in model.servers() {
         if !deployment.is_cache() && deployment.has_replicas() {
             check_deployment(deployment, diagnostics);
+            if model.knowledge.known.has(Fact::Rendered) {
+                diagnostics.extend(check_plain_files(deployment));
+            }
         }
     }
     check_restarts(model, diagnostics);
@@ -57,6 +60,21 @@ fn check_deployment(deployment: &Deployment, diagnostics: &mut Diagnostics) {
     }
 }
 
+/// Reports a set in which no node saves, and no script of ours keeps a primary from starting empty.
+fn check_plain_files(deployment: &Deployment) -> Option<Diagnostic> {
+    // With a `purpose`, `data-not-saved` reports it.
+    let is_unguarded = deployment.platform().has_plain_files() && deployment.spec.purpose.is_none();
+    if !is_unguarded || deployment.configs().any(|server| server.persists() != Some(false)) {
+        return None;
+    }
+    let title = format!("{deployment} saves nothing, so a restart of its primary empties the replicas too");
+    Some(
+        Diagnostic::new(RULE, persistence_span(&deployment.configs().next()?), title)
+            .help("let it save, with `appendonly = true`; or declare `purpose = \"cache\"` if it may lose its keys")
+            .owned_by(&deployment.name),
+    )
+}
+
 fn persistence_span(server: &EffectiveConfig<'_>) -> Span {
     server.span(SAVE).or_else(|| server.span(APPENDONLY)).unwrap_or(server.node.span)
 }
@@ -64,7 +82,7 @@ fn persistence_span(server: &EffectiveConfig<'_>) -> Span {
 /// Reports an existing primary that its container or unit restarts automatically, and that then comes back empty:
 /// either nothing in its set is saved, or it saves to a volume that does not last while its replicas have one that does.
 ///
-/// Servers from a spec are not checked: their rendered start script refuses such a start by itself.
+/// Servers from a spec have no known restarts: see [`check_plain_files`].
 fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
     // The links from replicas, grouped by where their primary is declared.
     let mut by_primary: BTreeMap<Span, Vec<Link<'_>>> = BTreeMap::new();
@@ -140,6 +158,21 @@ mod tests {
         };
         assert_eq!(replica(100), ["unsaved-primary"]);
         assert_eq!(replica(0), [""; 0]);
+    }
+
+    #[test]
+    fn only_our_start_script_protects_a_set_that_saves_nothing() {
+        let is_reported = |keys: &str| {
+            let spec = format!(
+                "name = 'x'\n[redis.s]\nversion = '8.0'\ntopology = 'replicated'\ninitial-primary = '10.0.0.1'\n\
+                 replicas = ['10.0.0.2']\nconfig.save = []\n{keys}"
+            );
+            crate::testing::is_reported(super::RULE, &spec)
+        };
+        assert!(is_reported(""));
+        for keys in ["platform = 'hosts'", "purpose = 'cache'", "config.maxmemory-policy = 'allkeys-lru'"] {
+            assert!(!is_reported(keys), "{keys}");
+        }
     }
 
     #[test]

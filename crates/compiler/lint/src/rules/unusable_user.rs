@@ -9,7 +9,6 @@ use cachewright_model::users::{AclSelector, Permissions};
 use cachewright_model::{ClientNeed, Deployment, Model, ReadConfig, StatusKey, User};
 use cachewright_servers::catalog::Modules;
 use cachewright_servers::names::CLUSTER_ENABLED;
-use cachewright_servers::names::TLS_AUTH_CLIENTS_USER;
 use cachewright_servers::text::acl::AclRule;
 
 use super::overridden_acl_rule::cancelling_rule;
@@ -71,11 +70,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
             .help("remove `reset`, which has no use in a file, or write `on` after it"),
         );
     }
-    let takes_certificates = || {
-        deployment
-            .configs()
-            .any(|server| server.enum_value(TLS_AUTH_CLIENTS_USER).is_some_and(|field| field != "off"))
-    };
+    let takes_certificates = || deployment.configs().any(|server| server.has_certificate_logins());
     if !permissions.nopass && !permissions.has_password && user.passwords.is_empty() && !takes_certificates()
     {
         return Some(

@@ -1,8 +1,8 @@
-//! Replicas and sentinels that log in with their TLS certificates. No setting has their password then, so nobody can read
+//! Replicas and sentinels that log in with their TLS certificates. No setting has their password then, so no user can read
 //! it with `CONFIG GET`, and a false primary gets none.
 
 use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
-use cachewright_servers::catalog::{self, Target};
+use cachewright_servers::catalog::Target;
 use cachewright_servers::names::TLS_AUTH_CLIENTS_USER;
 
 use super::Lowering;
@@ -27,11 +27,9 @@ pub(super) fn user(
         .tls
         .as_ref()
         .is_some_and(|tls| tls.auth_clients.is_none_or(|clients| clients.value != AuthClients::No));
-    let is_supported = catalog::directive(target, TLS_AUTH_CLIENTS_USER)
-        .is_some_and(|directive| directive.at(target.versions.first).is_some());
     let requirement = if user.is_none() {
         "a `user` other than the default one"
-    } else if !is_supported {
+    } else if !target.has_directive(TLS_AUTH_CLIENTS_USER) {
         "Redis 8.6 or Valkey 9.0"
     } else if !tls.is_some_and(|tls| tls.replication) {
         "a `tls` table that the replicas use"

@@ -3,7 +3,7 @@
 use super::directive::Directive;
 use super::handle::Catalog;
 use super::minor::MinorVersion;
-use super::version::Version;
+use super::version::{Target, Version};
 
 /// The supported minor versions of an engine, oldest first.
 pub fn supported_minors(catalog: impl Into<Catalog>) -> &'static [MinorVersion] {
@@ -26,6 +26,13 @@ pub fn directive(catalog: impl Into<Catalog>, name: &str) -> Option<&'static Dir
     let table = &catalog.into().tables.directives;
     // Most names are in lower case already, and this runs for each node, so try without a copy first.
     table.find(name).or_else(|| table.find(&name.to_ascii_lowercase())).map(|(directive, _)| directive)
+}
+
+impl Target {
+    /// Whether its oldest version has this directive.
+    pub fn has_directive(&self, name: &str) -> bool {
+        directive(self, name).is_some_and(|directive| directive.at(self.versions.first).is_some())
+    }
 }
 
 /// Like [`directive`], together with the matching name in lower case.

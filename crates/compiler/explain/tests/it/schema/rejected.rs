@@ -41,7 +41,9 @@ fn heavy_one_wrong_token_is_rejected_only_where_check_refuses_it() {
                 if schema.accepts(&layer) {
                     // A misspelled name of a rule is only a warning, so it does not count as a key.
                     let spec = spec.with_file(path, mutation.text);
-                    if kind == "misspelt key" && check_accepts(&spec.compile()) {
+                    let names_no_rule =
+                        || spec.compile().diagnostics.iter().any(|found| found.rule.name == "unknown-lint");
+                    if kind == "misspelt key" && names_no_rule() {
                         stats.tried -= 1;
                     }
                     continue;

@@ -292,8 +292,7 @@ pub(super) fn announced_name<'h>(
 ) -> Vec<DerivedSetting> {
     let NodeInputs { host, tls, target, .. } = inputs;
     let Some((tls, _)) = tls else { return Vec::new() };
-    let is_supported = catalog::directive(*target, CLUSTER_ANNOUNCE_HOSTNAME)
-        .is_some_and(|directive| directive.at(target.versions.first).is_some());
+    let is_supported = target.has_directive(CLUSTER_ANNOUNCE_HOSTNAME);
     let has_names = cluster_hosts.clone().any(|host| host.ip().is_none());
     // Servers refuse these characters in an announced name.
     if !is_supported || !has_names || cluster_hosts.any(|host| host.address.contains(['_', ':'])) {

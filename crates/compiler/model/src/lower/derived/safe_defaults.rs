@@ -1,7 +1,7 @@
 //! The settings whose default in the server loses data, or serves old data. A written value replaces each of them.
 
 use cachewright_diagnostic::Span;
-use cachewright_servers::catalog::{self, Target};
+use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{
     APPENDONLY, CLUSTER_NODE_TIMEOUT, CLUSTER_PING_INTERVAL, DBFILENAME, INCLUDE, MAXMEMORY_POLICY,
     MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, SAVE,
@@ -73,15 +73,17 @@ impl Written<'_> {
     }
 
     pub(in crate::lower) fn persistence(&self) -> Persistence {
-        if !self.takes_defaults() || self.mentions(SAVE) || self.has_value(APPENDONLY, Value::Bool(true)) {
+        if !self.takes_defaults() || self.has_value(APPENDONLY, Value::Bool(true)) {
             return Persistence::NotOurs;
         }
-        if let Some(span) = self.cache_span() {
+        // A cache that turns its snapshots off itself must not load an old one either.
+        let may_save = self.mentions(SAVE) && !self.has_value(SAVE, Value::Save(Vec::new()));
+        if let Some(span) = self.cache_span().filter(|_| !may_save) {
             return Persistence::Nothing(span);
         }
         // A server with an AOF ignores its snapshot, and only start.sh converts that. On a plain file, an existing
         // server would start empty, so the rule `unstated-persistence` asks the spec to choose.
-        if self.mentions(APPENDONLY) || self.spec.platform().has_plain_files() {
+        if self.mentions(SAVE) || self.mentions(APPENDONLY) || self.spec.platform().has_plain_files() {
             return Persistence::NotOurs;
         }
         Persistence::AppendOnlyFile
@@ -133,9 +135,7 @@ impl Written<'_> {
             Topology::Sentinel { .. } => node_count.saturating_sub(1),
             Topology::Cluster { shards } => {
                 settings.push(default(CLUSTER_NODE_TIMEOUT, NODE_TIMEOUT_MILLISECONDS));
-                let has_interval = catalog::directive(target, CLUSTER_PING_INTERVAL)
-                    .is_some_and(|directive| directive.at(target.versions.first).is_some());
-                if has_interval && !self.mentions(CLUSTER_NODE_TIMEOUT) {
+                if target.has_directive(CLUSTER_PING_INTERVAL) && !self.mentions(CLUSTER_NODE_TIMEOUT) {
                     settings.push(default(CLUSTER_PING_INTERVAL, PING_INTERVAL_MILLISECONDS));
                 }
                 shards.first().map_or(0, |shard| shard.replicas.len())
@@ -193,6 +193,12 @@ mod tests {
     }
 
     #[test]
+    fn a_cache_that_writes_the_default_gets_the_same_protection() {
+        let keys = "purpose = 'cache'\nconfig.save = []";
+        assert_eq!(standalone("files", keys), "dbfilename=unsaved.rdb rdb-del-sync-files=yes");
+    }
+
+    #[test]
     fn everything_else_gets_an_append_only_file_where_a_script_converts_its_snapshot() {
         for keys in [
             "",
@@ -237,7 +243,9 @@ mod tests {
             first(&format!("{watched} 2\nconfig.min-replicas-max-lag = 10")),
             "min-replicas-to-write=1"
         );
-        for rest in ["1", "2\npurpose = 'cache'", "2\nconfig.min-replicas-to-write = 0"] {
+        for rest in
+            ["1", "2\npurpose = 'cache'\nconfig.appendonly = true", "2\nconfig.min-replicas-to-write = 0"]
+        {
             assert_eq!(first(&format!("{watched} {rest}")), "", "{rest}");
         }
         assert_eq!(first("topology = 'replicated'\nreplicas = 2"), "");

@@ -9,7 +9,7 @@ use std::fmt;
 use cachewright_diagnostic::{Fact, Owner, Span, Spanned};
 use cachewright_servers::names::{
     AUTH_PASS, AUTH_USER, MASTERAUTH, MASTERUSER, REPLICA_PRIORITY, REQUIREPASS, SENTINEL_PASS,
-    SENTINEL_USER, TLS_AUTH_CLIENTS, TLS_AUTH_CLIENTS_USER, TLS_CLUSTER, TLS_REPLICATION,
+    SENTINEL_USER, TLS_AUTH_CLIENTS, TLS_CLUSTER, TLS_REPLICATION,
 };
 
 use super::Peer;
@@ -248,9 +248,8 @@ impl<'m> Link<'m> {
             LinkKind::Voting { .. } | LinkKind::LikelyVoting => return self.voting_credentials(),
         };
         // The user is in a certificate, which we have not read.
-        let uses_certificate = credentials.password.is_none()
-            && self.uses_tls()
-            && self.server.config.enum_value(TLS_AUTH_CLIENTS_USER).is_some_and(|field| field != "off");
+        let uses_certificate =
+            credentials.password.is_none() && self.uses_tls() && self.server.config.has_certificate_logins();
         if uses_certificate { None } else { Some(credentials) }
     }
 

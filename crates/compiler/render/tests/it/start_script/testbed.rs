@@ -130,7 +130,8 @@ impl Testbed {
              [{engine}.fleet]\nversion = \"{version}\"\ntopology = \"replicated\"\ninitial-primary = \"here\"\n\
              replicas = [\"here\"]\nport = {}\nsurvives = \"nothing\"\ndata-dir = \"{}\"\n\
              replication = {{ {login}password = {{ env = \"REPLICA_PASSWORD\" }} }}\n\
-             [{engine}.fleet.config]\nmaxmemory = \"{memory}\"\ntimeout = {timeout}\nrepl-diskless-sync-delay = 0\n{removable_directives}{users}",
+             [{engine}.fleet.config]\nmaxmemory = \"{memory}\"\ntimeout = {timeout}\nappendonly = false\n\
+             repl-diskless-sync-delay = 0\n{removable_directives}{users}",
             self.ports[0].number(),
             self.root.path().join("data").display(),
         )
