@@ -21,6 +21,7 @@ fn a_store_and_a_cache_keep_their_keys_as_root() {
         format!(
             "{store}[redis.pages]\nversion = '7.4'\ncontainer.image = '{image}'\n\
              config = {{ maxmemory = '64mb', maxmemory-policy = 'allkeys-lru' }}\n\
+             observer = {{ user = 'observer', password.env = 'OBSERVER_PASSWORD' }}\n\
              users.app = {{ password.env = 'APP_PASSWORD', rules = '~* +@all' }}"
         )
     });

@@ -92,7 +92,7 @@ fn start_writers(fleet: &dyn Fleet, ca_cert: &str) -> [StockWriter; 2] {
 }
 
 /// After a crash, `drift` names the data of the old primary until a person has looked at it.
-fn only_names_data_set_aside(drift: &Run) -> bool {
+pub(super) fn only_names_data_set_aside(drift: &Run) -> bool {
     let text = drift.out.split_whitespace().collect::<Vec<_>>().join(" ");
     let count = text.matches("Its data was set aside").count();
     drift.code == Some(1) && text.contains(&format!(" nodes: {count} difference"))

@@ -296,15 +296,9 @@ fn power_off_a_node(releases: &[(Release, Topology)]) {
     run_successfully(bootstrap_script().args(["power-on", "2"]));
 
     at_once(releases.iter().zip(writers), |((release, _), writer)| {
-        // The failovers may have put two primaries of a cluster on one node.
-        let has_recovered = || {
-            let drift = release.cachewright("drift");
-            (drift.code == Some(0) || drift.out.contains("survives")).then_some(())
-        };
-        assert!(try_until(Duration::from_mins(3), has_recovered).is_some());
+        release.wait_for_recovery();
         release.settle();
         spread_primaries(release);
-        release.wait_for_no_drift();
         let outcome = writer.check();
         println!("{}: power-off: {outcome:?}", release.namespace);
         // Replication is asynchronous, so the very last writes may have reached no replica.
@@ -385,8 +379,10 @@ fn crash_most_primaries_of_a_cache() {
     }
     assert_no_lost_write(&release, "two crashed primaries", writer);
     release.settle();
-    release.wait_for_no_drift();
-    assert!(!release.is_primary("cache-1-0") && !release.is_primary("cache-2-0"));
+    release.wait_for_recovery();
+    release.wait_until("both have their role back", || {
+        release.is_primary("cache-1-0") && release.is_primary("cache-2-0")
+    });
 }
 
 /// Only the liveness probe ends a server that no longer answers, and ignores SIGTERM.

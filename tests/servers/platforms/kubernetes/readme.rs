@@ -112,7 +112,7 @@ fn the_readme_loses_little_in_any_fault_as_root() {
             fail_over(&release);
         });
         assert_small_loss(&mut writer, "all nodes lose power", || cut_power(&release, &PODS));
-        release.settle();
+        release.wait_for_recovery();
     });
 }
 

@@ -11,6 +11,7 @@ use cachewright_test_servers::wait::try_until;
 use tempfile::TempDir;
 
 use super::cluster::{bootstrap_script, image, server};
+use crate::platforms::year::only_names_data_set_aside;
 use crate::platforms::{PASSWORD, Topology, VARIABLES, render, spec};
 use crate::support::cli::{BINARY, Run, capture, stdout_and_stderr};
 use crate::support::writer::{Access, Load, Writer};
@@ -141,6 +142,15 @@ impl Release {
         if try_until(Duration::from_mins(3), is_clean).is_none() {
             self.succeed("drift");
         }
+    }
+
+    /// Like [`Self::wait_for_no_drift`], after a crash.
+    #[track_caller]
+    pub(super) fn wait_for_recovery(&self) {
+        self.wait_until("the servers have recovered", || {
+            let drift = self.cachewright("drift");
+            drift.code == Some(0) || only_names_data_set_aside(&drift)
+        });
     }
 
     /// The name of a pod in the cluster's DNS.
