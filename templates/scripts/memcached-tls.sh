@@ -10,21 +10,22 @@
 set -uf
 mode=${1:?} && shift
 [ "$mode" = start ] || { address=${1:?} && shift; }
-program=${1:?} tls_options='' users='' listen='*,'
+program=${1:?} extended='' users='' listen='*,'
 for argument; do
     case $argument in
         --auth-file=*) users=${argument#*=} ;;
         --listen=*) listen='' ;;
-        --extended=*) tls_options=$(printf '%s\n' "${argument#*=}" | tr , '\n' | grep ^ssl_) ;;
+        --extended=*) extended=$(printf '%s\n' "${argument#*=}" | tr , '\n') ;;
     esac
 done
 
 option() {
-    printf '%s\n' "$tls_options" | sed -n "s/^$1=//p"
+    printf '%s\n' "$extended" | sed -n "s/^$1=//p"
 }
 
 certificate=$(option ssl_chain_cert) key=$(option ssl_key) authority=$(option ssl_ca_cert)
-key=${key:-$certificate}
+pause=$(option lru_crawler_sleep)
+key=${key:-$certificate} pause=${pause:-100}
 # `cachewright drift` knows the name of this directory.
 copies=${STATE_DIRECTORY:+$STATE_DIRECTORY/.accepted}
 
@@ -32,18 +33,44 @@ say() {
     printf '%s: %s\n' "${0##*/}" "$1" >&2
 }
 
-# refresh CLIENT...: sends the command through a program that connects its input and output to the server.
-refresh() {
+# send COMMAND: fails unless the server answers OK.
+send() {
     reply=$({
         # With an `auth-file`, the first `set` is the login.
         if [ -n "$users" ]; then
             IFS=: read -r user password <"$users"
             printf 'set login 0 0 %s\r\n%s %s\r\n' "$(printf '%s %s' "$user" "$password" | wc -c)" "$user" "$password"
         fi
-        printf 'refresh_certs\r\nquit\r\n'
-    } | "$@" 2>/dev/null | tr -d '\r' | tail -n 1)
-    problem="memcached answers ${reply:-nothing}: restart it"
+        printf '%s\r\nquit\r\n' "$1"
+    } | connect 2>/dev/null | tr -d '\r' | tail -n 1)
     [ "$reply" = OK ]
+}
+
+# The official image has no TLS client. So in a container, memcached also listens without TLS on its own loopback address.
+connect() {
+    if [ "$mode" = watch ]; then
+        timeout 10 bash -c "exec 3<>/dev/tcp/127.0.0.1/${address##*:} && cat >&3 && cat <&3"
+    else
+        talk -quiet
+    fi
+}
+
+# talk OPTION...: no other process can have this port of our own machine while the server runs.
+talk() (
+    [ ! -d "$copies" ] || certificate=$copies/cert.pem key=$copies/key.pem
+    timeout 10 openssl s_client -connect "$address" -cert "$certificate" -cert_chain "$certificate" -key "$key" "$@"
+)
+
+# `cachewright drift` only sees what the server reports, and memcached has no setting that takes a text. So the notice is
+# one more microsecond in the pause of its crawler.
+refuse() {
+    say "the old certificate stays in use: $problem"
+    send "lru_crawler sleep $((pause + 1))"
+}
+
+refresh() {
+    send refresh_certs || { problem="memcached answers ${reply:-nothing}: restart it" && return 1; }
+    send "lru_crawler sleep $pause" || :
 }
 
 # inspect CERTIFICATE KEY [AUTHORITY]: sets `problem` and fails if these files must not be loaded.
@@ -74,16 +101,11 @@ start() {
     exec "$@"
 }
 
-# talk OPTION...: no other process can have this port of our own machine while the server runs.
-talk() {
-    timeout 10 openssl s_client -connect "$address" -cert "$certificate" -cert_chain "$certificate" -key "$key" "$@"
-}
-
 reload() {
     inspect "$certificate" "$key" "$authority" || return
     # The server reads the copies if it has started with them.
     keep_copies
-    refresh talk -quiet || return
+    refresh || return
     problem='a key of another type needs a restart'
     [ "$(talk </dev/null 2>/dev/null | openssl x509 -noout -pubkey)" = "$public" ]
 }
@@ -95,31 +117,30 @@ checksum() {
 # The official image has no openssl. So a second memcached tries the files: it refuses to start with a wrong key.
 try_files() {
     problem=$(timeout 2 "$program" --listen=127.0.0.1 --port=$((${address##*:} + 1)) --threads=1 --enable-ssl \
-        "--extended=$(printf '%s' "$tls_options" | tr '\n' ,)" 2>&1)
+        "--extended=$(printf '%s\n' "$extended" | grep ^ssl_ | tr '\n' ,)" 2>&1)
     [ $? = 124 ] || return
     problem='the files are still changing'
     [ "$(checksum)" = "$found" ]
 }
 
-# The image has no TLS client either, so the command goes to LISTENER, on the container's own loopback address.
 watch() {
     refused=''
     while sleep 5; do
         found=$(checksum)
-        [ "$found" != "$loaded" ] || continue
-        if try_files && refresh timeout 10 bash -c "exec 3<>/dev/tcp/127.0.0.1/${address##*:} && cat >&3 && cat <&3"; then
+        [ "$found$refused" != "$loaded" ] || continue
+        if try_files && refresh; then
             loaded=$found refused=''
             say 'loading the renewed certificate'
         elif [ "$found" != "$refused" ]; then
             refused=$found
-            say "the old certificate stays in use: $problem"
+            refuse
         fi
     done
 }
 
 case $mode in
     start) start "$@" ;;
-    reload) reload || { say "the old certificate stays in use: $problem" && exit 1; } ;;
+    reload) reload || { refuse; exit 1; } ;;
     watch)
         loaded=$(checksum)
         watch &

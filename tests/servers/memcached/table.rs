@@ -246,8 +246,14 @@ fn each_feature_works_on_a_host_as_root() {
     host.write("/etc/memcached/cert.pem", &fs::read_to_string(site.certificates.cert()).unwrap());
     assert_eq!(host.run(reload).trim(), "refused");
     site.run_client(Feature::Tls, "read");
+    let expect_refusal = || {
+        let drift = site.run(&spec, &["drift"]);
+        assert!(drift.code == Some(1) && drift.out.contains("the renewed TLS files"), "{}", drift.out);
+    };
+    expect_refusal();
     site.install_certificate();
     assert_eq!(host.run(reload).trim(), "loaded");
+    succeed(&site.run(&spec, &["drift"]));
     site.run_client(Feature::Tls, "read");
 
     // A restart does not load refused files either.
@@ -260,8 +266,7 @@ fn each_feature_works_on_a_host_as_root() {
     host.run(restart);
     until("memcached listens", || std::net::TcpStream::connect(site.address(Feature::Tls)).is_ok());
     site.run_client(Feature::Tls, "store");
-    let drift = site.run(&spec, &["drift"]);
-    assert!(drift.code == Some(1) && drift.out.contains("the renewed TLS files"), "{}", drift.out);
+    expect_refusal();
     site.install_certificate();
     assert_eq!(host.run(reload).trim(), "loaded");
     host.run(restart);

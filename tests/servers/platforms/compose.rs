@@ -460,6 +460,18 @@ fn memcached_runs_with_each_feature_as_root() {
         feature.run_client("store", &address, &certificates.ca_cert(), PASSWORD);
     }
 
+    let path = project.dir.path().join("cachewright.toml");
+    let spec = std::fs::read_to_string(&path).unwrap();
+    let run = |spec: &str, args: &[&str]| {
+        std::fs::write(&path, spec).unwrap();
+        let mut command = cachewright();
+        command.args(args).args(["--cacert", &certificates.ca_cert(), "--sni=127.0.0.1"]);
+        // Otherwise it would use the server's files, which are broken for a while.
+        command.args(["--cert", &certificates.cert(), "--key", &certificates.key()]);
+        command.args(addresses.iter().map(|(name, address)| format!("--via={name}:11211={address}:11211")));
+        capture(command.env(PASSWORD_VARIABLE, PASSWORD).current_dir(&project.dir))
+    };
+
     // A renewed certificate is only loaded together with its key, and the item stays.
     let tls_address = format!("{}:11211", addresses[&service(Feature::Tls)]);
     let served = || {
@@ -476,21 +488,10 @@ fn memcached_runs_with_each_feature_as_root() {
         until(line, || project.run(&["logs", "tls-0"]).contains(line));
         Feature::Tls.run_client("read", &tls_address, &certificates.ca_cert(), PASSWORD);
         assert_eq!(served() != before, is_loaded);
+        until("`drift` knows", || run(&spec, &["drift"]).out.contains("the renewed TLS files") != is_loaded);
     }
 
-    let path = project.dir.path().join("cachewright.toml");
-    expect_drift_and_analyze(
-        &std::fs::read_to_string(&path).unwrap(),
-        &Feature::IN_CONTAINERS,
-        |spec, args| {
-            std::fs::write(&path, spec).unwrap();
-            let mut command = cachewright();
-            command.args(args).args(["--cacert", &certificates.ca_cert(), "--sni=127.0.0.1"]);
-            command
-                .args(addresses.iter().map(|(name, address)| format!("--via={name}:11211={address}:11211")));
-            capture(command.env(PASSWORD_VARIABLE, PASSWORD).current_dir(&project.dir))
-        },
-    );
+    expect_drift_and_analyze(&spec, &Feature::IN_CONTAINERS, run);
 }
 
 /// The backup is made as soon as the service starts. Then all containers and volumes are destroyed.

@@ -234,6 +234,14 @@ pub enum ComparedValue {
 }
 
 impl ComparedValue {
+    /// `None` unless it is a setting with a number.
+    pub fn as_number(&self) -> Option<i128> {
+        match self {
+            ComparedValue::Setting { lines, .. } => lines.first()?.as_number(),
+            _ => None,
+        }
+    }
+
     pub fn is_secret(&self) -> bool {
         matches!(self, ComparedValue::Secret | ComparedValue::Reference(_))
     }

@@ -2,7 +2,7 @@
 //! into the name of a user.
 
 use cachewright_model::{ReadConfig, ServerConfig};
-use cachewright_servers::names::{DIR, PROC_TITLE_TEMPLATE};
+use cachewright_servers::names::{DIR, LRU_CRAWLER_SLEEP, PROC_TITLE_TEMPLATE, SSL_CHAIN_CERT};
 
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
@@ -23,13 +23,22 @@ pub(super) fn explain(changes: &mut [Change], running: &ServerConfig) {
             // `CONFIG SET` would load the refused files. A start tries them first.
             change.action = Some(Action::Restart);
             change.note = Some(RUNS_ON_COPIES.to_owned());
-        } else if change.class == ChangeClass::NotInSpec
-            && matches!(&change.subject, Subject::User(name) if name == REFUSAL_NOTICE)
-        {
-            // This user is turned off, so its removal locks no client out.
+        } else if is_refusal_notice(change, running) {
             change.hazard = None;
             change.note = Some(REFUSED_RENEWAL.to_owned());
         }
+    }
+}
+
+/// Where a node without a title notes a refusal. Removing these notices does no harm.
+fn is_refusal_notice(change: &Change, running: &ServerConfig) -> bool {
+    match &change.subject {
+        Subject::User(name) => name == REFUSAL_NOTICE && change.class == ChangeClass::NotInSpec,
+        // See `refuse` in memcached-tls.sh.
+        _ if change.is_setting(LRU_CRAWLER_SLEEP) && running.text(SSL_CHAIN_CERT).is_some() => {
+            change.wanted.as_number().is_some_and(|pause| change.live.as_number() == Some(pause + 1))
+        }
+        _ => false,
     }
 }
 

@@ -155,11 +155,7 @@ fn stage(change: &Change) -> Stage {
 }
 
 fn needs_more_replicas(change: &Change) -> bool {
-    let number = |value: &ComparedValue| match value {
-        ComparedValue::Setting { lines, .. } => lines.first()?.as_number(),
-        _ => None,
-    };
-    change.is_setting(MIN_REPLICAS_TO_WRITE) && number(&change.wanted) > number(&change.live)
+    change.is_setting(MIN_REPLICAS_TO_WRITE) && change.wanted.as_number() > change.live.as_number()
 }
 
 /// Whether a live change is also made if the server is about to restart. Most are, because the restart may wait for
