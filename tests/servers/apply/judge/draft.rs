@@ -110,6 +110,7 @@ impl Draft {
         });
         if is_cluster {
             cache["port"] = json!(7000);
+            cache["lints"] = json!({ "open-cluster-bus": "allow" });
             cache["config"]["cluster-node-timeout"] = json!(FAILURE_TIMEOUT_MS);
             // Valkey only migrates slots atomically if it has one database, so `Shape::Cluster` keeps the default.
             if server.engine == Engine::Valkey && shape == Shape::Shards {
