@@ -51,6 +51,22 @@ fn a_cache_serves_no_old_value_after_a_crash() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
+fn a_cache_that_already_saves_nothing_gets_its_defaults_without_a_risk() {
+    let reserved = Port::reserve();
+    let cli = format!("cli -p {}", reserved.number());
+    let keys = format!("port = {}\nconfig.save = []", reserved.number());
+    let mut project = Project::new(Servers::get(Engine::Redis, "7.4"), &keys);
+    project.start();
+    project.run(&format!("{cli} SET price 10; {cli} SAVE; echo \"purpose = 'cache'\" >>cachewright.toml"), 0);
+    let report = project.run("cachewright drift", 1);
+    assert!(report.contains("outdated snapshot") && !report.contains("data-loss"), "{report}");
+    project.crash();
+    project.start();
+    assert_eq!(project.run(&format!("{cli} GET price"), 0), "\n");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
 fn sentinels_that_start_before_their_primary_do_not_replace_it() {
     let ports = Port::reserve_range(6, false);
     let mut project = watched(Servers::get(Engine::Redis, "7.4"), &ports, ["", ""]);

@@ -188,14 +188,16 @@ impl SettingComparison<'_> {
         match key.name() {
             REQUIREPASS => self.requirepass_change(change),
             // The keys of a cache may be lost. In `diff`, the edit that makes it a cache needs its review.
-            SAVE if self.is_running() && matches!(new.origin, ValueOrigin::Derived(Derivation::Cache, _)) => {
-                Change { hazard: None, ..change }.note(RESTARTS_COLD)
-            }
-            DBFILENAME if self.is_running() && matches!(new.origin, ValueOrigin::Derived(Derivation::Cache, _)) => {
-                Change { hazard: None, ..change }.note(
-                    "with the old name, a restart would load an outdated snapshot. The cache keeps its keys until you \
-                     restart it on the new file, and then starts empty",
-                )
+            name if self.is_running() && matches!(new.origin, ValueOrigin::Derived(Derivation::Cache, _)) => {
+                let change = Change { hazard: None, ..change };
+                match name {
+                    SAVE => change.note(RESTARTS_COLD),
+                    DBFILENAME => change.note(
+                        "with the old name, a restart would load an outdated snapshot. The cache keeps its keys until you \
+                         restart it on the new file, and then starts empty",
+                    ),
+                    _ => change,
+                }
             }
             _ if self.configures_disabled_feature() => Change { hazard: None, ..change },
             // The users in the file are usually compared instead. But a spec does not read a sentinel's file, so the
