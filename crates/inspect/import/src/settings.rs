@@ -13,9 +13,9 @@ use cachewright_model::{Derivation, ReadConfig, SettingKey, UnknownScope};
 use cachewright_scan::ConfigKind;
 use cachewright_scan::existing::LineKey;
 use cachewright_servers::names::{
-    ACLFILE, APPENDONLY, CLUSTER_ENABLED, CLUSTER_NODE_TIMEOUT, CLUSTER_PING_INTERVAL, DIR, INCLUDE,
-    MASTERAUTH, MASTERUSER, MAXMEMORY, MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE, PRIMARYAUTH, PRIMARYUSER,
-    REPLICAOF, REQUIREPASS, SAVE,
+    ACLFILE, APPENDONLY, CLUSTER_ENABLED, CLUSTER_NODE_TIMEOUT, CLUSTER_PING_INTERVAL, DBFILENAME, DIR,
+    INCLUDE, MASTERAUTH, MASTERUSER, MAXMEMORY, MAXMEMORY_POLICY, MIN_REPLICAS_MAX_LAG,
+    MIN_REPLICAS_TO_WRITE, PRIMARYAUTH, PRIMARYUSER, RDB_DEL_SYNC_FILES, REPLICAOF, REQUIREPASS, SAVE,
 };
 
 use super::rendered::Rendered;
@@ -160,7 +160,15 @@ fn state_choices(settings: &mut RawTable, instance: &ImportedInstance<'_>, node:
     // Either one turns the default persistence off, whatever the eviction policy is.
     let persistence = if config.bool_equals(APPENDONLY, true) { APPENDONLY } else { SAVE };
     let limits = [CLUSTER_NODE_TIMEOUT, CLUSTER_PING_INTERVAL, MIN_REPLICAS_TO_WRITE, MIN_REPLICAS_MAX_LAG];
-    for name in [persistence, MAXMEMORY].into_iter().chain(limits) {
+    let mut choices = vec![persistence, MAXMEMORY];
+    // With these, a spec keeps a cache that saves nothing from loading an old snapshot.
+    let evicts_any_key =
+        config.enum_value(MAXMEMORY_POLICY).is_some_and(|policy| policy.starts_with("allkeys-"));
+    if evicts_any_key && config.persists() == Some(false) {
+        choices.push(RDB_DEL_SYNC_FILES);
+        choices.extend(instance.platform.has_plain_files().then_some(DBFILENAME));
+    }
+    for name in choices.into_iter().chain(limits) {
         let key = SettingKey::setting(&instance.target, name);
         let has_no_effect = match name {
             CLUSTER_PING_INTERVAL => config.number(name) == Some(0),
