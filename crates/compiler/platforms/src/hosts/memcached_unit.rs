@@ -105,8 +105,12 @@ pub(super) fn render_unit(
 
 /// `None` if the server has no certificate that a script can reload.
 fn reload(model: &Model, node: &AnyNode<'_>) -> Result<Option<Reload>, RenderErrorKind> {
-    let listener = node.listen_addresses().into_iter().find(|entry| !entry.is_without_tls);
-    let Some(listener) = listener.filter(|_| scripts::memcached_reloads(node)) else { return Ok(None) };
+    if !scripts::memcached_reloads(node) {
+        return Ok(None);
+    }
+    let Some(listener) = node.listen_addresses().into_iter().find(|entry| !entry.is_without_tls) else {
+        return Ok(None);
+    };
     let host = if is_wildcard(listener.host) { "localhost" } else { listener.host };
     let address = Address::new(host, listener.port.unwrap_or(node.node.port)).to_string();
     let script =

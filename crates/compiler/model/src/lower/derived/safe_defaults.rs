@@ -78,7 +78,7 @@ impl Written<'_> {
         }
         // A cache that turns its snapshots off itself must not load an old one either.
         let may_save = self.mentions(SAVE) && !self.has_value(SAVE, Value::Save(Vec::new()));
-        if let Some(span) = self.cache_span().filter(|_| !may_save) {
+        if !may_save && let Some(span) = self.cache_span() {
             return Persistence::Nothing(span);
         }
         // A server with an AOF ignores its snapshot, and only start.sh converts that. On a plain file, an existing
