@@ -10,7 +10,7 @@ use cachewright_apply::report::Invocation;
 use cachewright_change::Risk;
 use cachewright_diagnostic::escape::escape_controls_inline;
 use cachewright_live::{Protocol, select};
-use cachewright_model::{Deployment, ReadConfig};
+use cachewright_model::Deployment;
 use cachewright_plan::report::key_count;
 use cachewright_restore::{Mode, Repositories, Restore, RestoreError, RestoreOptions, Restored, Source};
 use cachewright_servers::names::MAXMEMORY;
@@ -93,8 +93,7 @@ fn run_with_spec(args: &RestoreArgs, spec: LoadedSpec, output: &mut Output) -> a
         return Ok(spec.suggest_local(exit, output));
     }
     // The rewrite also lowers `maxmemory`, so the real limit is read first.
-    let declared_memory =
-        deployment.nodes.iter().filter_map(|node| deployment.config_for(node).bytes(MAXMEMORY)).min();
+    let declared_memory = deployment.nodes.iter().filter_map(|node| node.config.bytes(MAXMEMORY)).min();
     match spec.into_running_local(output) {
         Ok(spec) => restore_keys(args, &spec, &source, declared_memory, output),
         Err(exit) => Ok(exit),
@@ -115,7 +114,7 @@ fn find_deployment<'s>(args: &RestoreArgs, spec: &'s LoadedSpec) -> anyhow::Resu
         deployment.is_server(),
         "`{name}` has no keys to restore: only Redis and Valkey servers have snapshots"
     );
-    let platform = deployment.platform();
+    let platform = deployment.platform;
     if platform.is_managed() && !args.hosts.local {
         bail!(
             "`{name}` runs on {}, which `restore` does not support: in that service, create a cache from one of its snapshots",

@@ -35,7 +35,7 @@ pub(super) fn vacate(
         ));
     }
     if !movable.is_empty() {
-        selectors = movable.iter().map(AnyNode::group_dir).collect();
+        selectors = movable.iter().map(|node| node.group_dir()).collect();
     }
 
     let goal = Goal::Vacate { host: address };

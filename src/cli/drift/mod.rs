@@ -261,7 +261,7 @@ fn read_services(args: &DriftArgs, selected: &[AnyNode<'_>]) -> anyhow::Result<V
     }
     let caches_of = |stack: Stack| ReportedCaches { caches: stack.caches, sources: stack.sources };
     let mut services = Vec::new();
-    for platform in selected.iter().map(AnyNode::platform).collect::<BTreeSet<Platform>>() {
+    for platform in selected.iter().map(|node| node.platform()).collect::<BTreeSet<Platform>>() {
         if aws_output.caches.iter().any(|cache| cache.platform == platform) {
             services.push(ServiceReport { platform, caches: Ok(caches_of(aws_output.clone())) });
         } else if let Some(client) = ApiClient::from_environment(platform)? {

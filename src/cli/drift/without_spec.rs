@@ -11,7 +11,6 @@ use cachewright_scan::existing::Fleet;
 use cachewright_scan::running::add_servers;
 
 use super::{DriftArgs, print_report, unix_time};
-use crate::cli::clock::today;
 use crate::cli::exit::Exit;
 use crate::cli::output::Output;
 use crate::cli::url;
@@ -19,7 +18,7 @@ use crate::cli::url;
 pub(super) fn with_files(args: &DriftArgs, stack: Stack, output: &mut Output) -> anyhow::Result<Exit> {
     let mut seeds = url::seeds(&args.url, args.access.user.as_ref(), &args.access.tls)?;
     // An input that cannot be read without the server's version gets its error below.
-    if let Ok(files) = Fleet::new(stack.clone(), None, today()) {
+    if let Ok(files) = Fleet::new(stack.clone(), None) {
         for seed in &mut seeds {
             connect_as_files_say(&files, &args.selectors, seed);
         }
@@ -28,7 +27,7 @@ pub(super) fn with_files(args: &DriftArgs, stack: Stack, output: &mut Output) ->
     let discovery = url::discover_from(&seeds, &args.access, PeerSearch::Ignore);
     // A file may not state its version, so it is read for the version of the first server that answers.
     let identity = discovery.servers.iter().find_map(|server| server.state.identity());
-    let files = Fleet::new(stack, identity.map(|identity| identity.target().release()), today())?;
+    let files = Fleet::new(stack, identity.map(|identity| identity.target().release()))?;
     let comparison = compare_with_files(&files, &args.selectors, &discovery)?;
     Ok(print(args, &files, &comparison, output))
 }
@@ -50,7 +49,7 @@ pub(super) fn with_peers(args: &DriftArgs, output: &mut Output) -> anyhow::Resul
         "{} has no primary, replicas or other peers to compare it with: pass its spec or its configuration file, or add other servers with `--url`",
         discovery.servers[0].options.address
     );
-    let running = Fleet::new(stack, None, today())?;
+    let running = Fleet::new(stack, None)?;
     output.eprint(url::offer_to_name_peers(&discovery, &args.url));
     Ok(print(args, &running, &compare_with_peers(&running, &discovery), output))
 }

@@ -17,7 +17,7 @@ use cachewright_diagnostic::{Fact, Facts, Level, Rule, Tag};
 use cachewright_files::AccessPolicy;
 use cachewright_import::{ImportedSpec, Severity, import};
 use cachewright_model::runtime::Runtime;
-use cachewright_model::{AnyNode, Deployment, Model};
+use cachewright_model::{AnyNode, Model};
 use cachewright_scan::Stack;
 use cachewright_scan::existing::check_stack;
 use cachewright_scan::input::read_stack;
@@ -80,7 +80,7 @@ fn violations(stack: &Stack) -> Option<Vec<String>> {
         spec.model.as_ref().is_some_and(|model| AnyNode::all(model).count() > imported.nodes.len());
     let has_unknowns = stack.servers.iter().any(|server| !server.unknowns.is_empty());
     // No file shows which nodes of a cluster are replicas.
-    let lacks_roles = spec.model.iter().flat_map(Model::servers).any(Deployment::in_cluster);
+    let lacks_roles = spec.model.iter().flat_map(Model::servers).any(|deployment| deployment.in_cluster());
     for error in spec.diagnostics.iter().filter(|finding| finding.level == Level::Error) {
         // Only a person can confirm a firewall, or state the settings that `import` could not read.
         let is_question = match error.rule.name {

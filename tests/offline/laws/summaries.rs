@@ -120,7 +120,7 @@ fn gate_a_summary_agrees_with_its_steps() {
     inputs.extend(sample(others, 6));
     assert_partial_law(50, &inputs, &[], |input| {
         let model = cachewright::compile_file(&input.path).checked_model()?;
-        let on_hosts = model.deployments.iter().all(|deployment| deployment.platform().has_units());
+        let on_hosts = model.deployments.iter().all(|deployment| deployment.platform.has_units());
         let mut found = Vec::new();
         let mut has_changes = false;
         for (from, to) in EDITS {

@@ -75,7 +75,7 @@ fn directives(model: &Checked<Model>) -> BTreeMap<(String, String), Vec<String>>
 fn silent_differences(rehearsal: &Rehearsal) -> Vec<String> {
     let mut found = silent_deployment_differences(rehearsal);
     // Only hosts have configuration files that can be compared with the local ones.
-    if rehearsal.declared.deployments.iter().all(|deployment| deployment.platform().has_units()) {
+    if rehearsal.declared.deployments.iter().all(|deployment| deployment.platform.has_units()) {
         found.extend(silent_directive_differences(rehearsal));
     }
     found.into_iter().collect()
@@ -85,7 +85,7 @@ fn silent_differences(rehearsal: &Rehearsal) -> Vec<String> {
 fn silent_deployment_differences(rehearsal: &Rehearsal) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for (declared, local) in rehearsal.declared.deployments.iter().zip(&rehearsal.local.deployments) {
-        for user in &local.users {
+        for user in local.users.iter() {
             let name = user.name.as_str();
             let is_added = name != "default" && declared.users.iter().all(|user| user.name.value != name);
             if is_added && !rehearsal.mentions(name) {
@@ -97,7 +97,7 @@ fn silent_deployment_differences(rehearsal: &Rehearsal) -> BTreeSet<String> {
         if needs_admin && gains_admin && !rehearsal.mentions("can run `apply`") {
             found.insert(format!("only `apply --local` can log in to {declared}"));
         }
-        if !declared.platform().has_units() && !rehearsal.mentions(declared.platform().title()) {
+        if !declared.platform.has_units() && !rehearsal.mentions(declared.platform.title()) {
             found.insert(format!("moves {declared} to hosts"));
         }
     }

@@ -2,12 +2,13 @@
 //! which must then have no drift from the new spec; the server must refuse changes that need a restart. After all
 //! live changes, the server must be the same as one restarted with the new files.
 
-use std::sync::Arc;
+use cachewright_model::SettingKey;
+use cachewright_model::Settings;
 
 use cachewright_change::{Action, Change, Subject};
 use cachewright_diagnostic::Diagnostics;
 use cachewright_diff::DiffSide;
-use cachewright_model::{Checked, Model, Origin, Setting, SettingValue};
+use cachewright_model::{Checked, ConfigValue, Model, Origin, Setting};
 use cachewright_platforms::render_all;
 use cachewright_render::{Artifact, RenderOptions};
 use cachewright_servers::catalog::{Directive, DirectiveFacts, SettingOwner, directives};
@@ -43,10 +44,12 @@ impl Spec {
     fn with_settings(&self, settings: &[Setting]) -> Self {
         let mut model: Model = (*self.model).clone();
         let deployment = &mut model.deployments[0];
+        let mut shared = Settings::clone(&deployment.shared_settings);
         for setting in settings {
-            deployment.nodes[0].overrides.remove(&setting.name);
-            Arc::make_mut(&mut deployment.shared_settings).set(setting.clone());
+            deployment.nodes[0].config.settings.own.remove(&setting.name);
+            shared.set(setting.clone());
         }
+        deployment.share_settings(shared);
         Spec::new(model)
     }
 
@@ -177,15 +180,13 @@ fn try_setting(
         let Some(value) = parse_config_get(directive, engine, version, candidate.as_bytes()) else {
             continue;
         };
-        let setting = Setting {
-            name: facts.name.to_owned(),
-            directive: Some(directive),
-            value: SettingValue::Value(value),
-            origin: Origin::Default,
-            value_span: None,
-            line_spans: Vec::new(),
-            overridden: Vec::new(),
-        };
+        let target = &old.model.deployments[0].target;
+        let setting = Setting::new(
+            &SettingKey::setting(target, facts.name),
+            target,
+            ConfigValue::Known(value),
+            Origin::Default,
+        );
         let changes = old.changes_to(&old.with_settings(std::slice::from_ref(&setting)));
         let change = match changes.as_slice() {
             // The candidate means the same as the old value.

@@ -108,7 +108,7 @@ fn sentinels_only_get_their_commands() {
         let fleet = render(&sentinels::spec(server, ports[0][0].number(), ports[1][0].number()));
         let set = fleet.model.sentinel_sets().next().unwrap();
         let node = &set.nodes[0];
-        let requires_password = set.setting(node, "requirepass").is_some();
+        let requires_password = node.config.setting("requirepass").is_some();
         let launch = fleet.launch_sentinel(server, set, node);
         let launch = if requires_password { launch.login(None, "secret-of-env:WATCH") } else { launch };
         let _instance = launch.start();

@@ -66,7 +66,7 @@ fn start(server: &'static Server, ports: Vec<Port>) -> Fixture {
     let sentinel_set = fleet.model.sentinel_sets().next().unwrap();
     let sentinels = sentinel_set.nodes.iter().map(|node| {
         let launch = fleet.launch_sentinel(server, sentinel_set, node);
-        match sentinel_set.setting(node, "requirepass") {
+        match node.config.setting("requirepass") {
             Some(_) => launch.login(None, "secret-of-env:WATCH").start(),
             None => launch.start(),
         }

@@ -223,7 +223,7 @@ fn every_design_passes_check_and_its_user_may_run_its_commands() {
         let main = &compiled.model.unwrap().deployments[0];
         for command in header("# Commands:").split(", ").filter(|part| part.starts_with(char::is_uppercase)) {
             let command = command.split(' ').next().unwrap().to_lowercase();
-            assert!(main.permissions(main.user("app").unwrap()).allows(&command, None), "{name}: {command}");
+            assert!(main.user("app").unwrap().permissions().allows(&command, None), "{name}: {command}");
         }
         if name == "leaderboard" {
             insta::assert_snapshot!("design", text);

@@ -271,7 +271,7 @@ impl fmt::Display for Obstacle {
 
 #[cfg(test)]
 mod tests {
-    use cachewright_model::{NodeKind, SettingKey, ValueOrigin};
+    use cachewright_model::{NodeKind, Origin, SettingKey};
     use cachewright_servers::catalog::{Build, Modules};
     use cachewright_servers::value::Value;
 
@@ -283,7 +283,7 @@ mod tests {
             Build { tls: true, defrag: true, systemd: true, compression: false, modules: Modules::NONE };
         let mut config = ServerConfig::new(NodeKind::Server, Target::new(engine, versions, build));
         let lines = modules.iter().map(|path| Value::Args(vec![path.as_bytes().to_vec()])).collect();
-        config.set(SettingKey::Setting("loadmodule".to_owned()), lines, ValueOrigin::Written(None));
+        config.set(&SettingKey::Setting("loadmodule".to_owned()), lines, Origin::Written(None));
         config
     }
 

@@ -3,7 +3,7 @@
 
 use cachewright_model::users::{AclDialect, validate_rules};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingDifference, SettingKey, ValueOrigin,
+    ConfigValue, NodeKind, Origin, ServerConfig, Setting, SettingDifference, SettingKey,
 };
 use cachewright_servers::catalog::{Target, Version, directive, memcached, sentinel};
 use cachewright_servers::names::{
@@ -46,7 +46,7 @@ pub(super) fn action(difference: &SettingDifference, new: &ServerConfig) -> Acti
         // The running version does not have the setting.
         _ if old.value == ConfigValue::Unsupported => None,
         // No line has changed: it follows from another setting, or from the version.
-        _ if old.origin == ValueOrigin::Default && wanted.origin == ValueOrigin::Default => None,
+        _ if old.origin == Origin::Default && wanted.origin == Origin::Default => None,
         NodeKind::Server => config_set(key, wanted, new),
         NodeKind::Sentinel => sentinel_set(key, wanted, new),
         NodeKind::Memcached => memcached_command(key, wanted, new).map(|line| ServerCommand::new([&*line])),
@@ -83,7 +83,7 @@ fn accepts_command(target: &Target, command: &ServerCommand, wanted: &ComparedVa
 }
 
 /// The `CONFIG SET` command for a setting. `None` if it needs a restart.
-fn config_set(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Option<ServerCommand> {
+fn config_set(key: &SettingKey, wanted: &Setting, new: &ServerConfig) -> Option<ServerCommand> {
     let version = new.target.versions.last;
     let directive = directive(new.target, key.name())?;
     let facts = directive.at(version)?;
@@ -103,7 +103,7 @@ fn config_set(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Opt
 ///
 /// A sentinel has three kinds of settings: those of redis.conf, the `sentinel` directives for one monitored primary,
 /// and the `sentinel` directives for itself.
-fn sentinel_set(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Option<ServerCommand> {
+fn sentinel_set(key: &SettingKey, wanted: &Setting, new: &ServerConfig) -> Option<ServerCommand> {
     let print = |value: &Value| Some(value.to_string());
     // Of the settings of redis.conf, a running sentinel can only change its log level.
     if let SettingKey::Setting(name) = key {
@@ -127,7 +127,7 @@ fn sentinel_set(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> O
 /// Completes a command with the wanted value. `None` if that is not one argument.
 fn with_argument(
     words: &[&str],
-    wanted: &ConfigEntry,
+    wanted: &Setting,
     print: impl Fn(&Value) -> Option<String>,
 ) -> Option<ServerCommand> {
     let mut command = ServerCommand::new(words.iter().copied());
@@ -147,7 +147,7 @@ fn with_argument(
 }
 
 /// The line of memcached's text protocol that changes an option. `None` if it needs a restart.
-fn memcached_command(key: &SettingKey, wanted: &ConfigEntry, new: &ServerConfig) -> Option<String> {
+fn memcached_command(key: &SettingKey, wanted: &Setting, new: &ServerConfig) -> Option<String> {
     let value = wanted.value.known()?;
     let is_on = value.as_bool() == Some(true);
     // A `memory-file` has a fixed size.

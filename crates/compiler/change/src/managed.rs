@@ -7,11 +7,10 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_live::ServerState;
-use cachewright_model::users::{Account, UserDifference, UsersOrigin};
+use cachewright_model::users::{User, UserDifference, UsersOrigin};
 use cachewright_model::{
-    AnyNode, ConfigEntry, ConfigValue, Deployment, Differences, Managed, Model, NOT_REPORTED, Property,
-    PropertyDifference, PropertyValue, ReadConfig, SecretSource, ServerConfig, SettingKey, UnknownValue,
-    ValueOrigin,
+    AnyNode, ConfigValue, Deployment, Differences, Managed, Model, NOT_REPORTED, Origin, Property,
+    PropertyDifference, PropertyValue, SecretSource, ServerConfig, Setting, SettingKey, UnknownValue,
 };
 use cachewright_platforms::{Cost, ManualChange, backend};
 use cachewright_servers::catalog::managed::{Parameter, ParameterChange};
@@ -110,7 +109,7 @@ pub fn compare(mut old: Cache<'_>, mut new: Cache<'_>, old_side: OldSide) -> Vec
             continue;
         }
         let change = property_change(property, live, &wanted.value).with_span(wanted.span);
-        let cost = backend(new.deployment.platform()).cost(property, old.deployment, new.deployment);
+        let cost = backend(new.deployment.platform).cost(property, old.deployment, new.deployment);
         let Cost::InPlace { how, note } = cost else {
             replaced_by = replaced_by.or(Some(property.name()));
             changes.push(change.action(by_service(IN_NEW_CACHE)));
@@ -131,7 +130,7 @@ pub fn compare(mut old: Cache<'_>, mut new: Cache<'_>, old_side: OldSide) -> Vec
     }
 
     // Drop the settings for which only their property is shown.
-    for &property in new.deployment.platform().properties() {
+    for &property in new.deployment.platform.properties() {
         let differs = properties.iter().any(|difference| difference.property == property);
         if hides_its_settings(property, old_side) && (differs || old_side == OldSide::Reported) {
             setting_changes.retain(|change| !is_implied_by(change, property));
@@ -168,7 +167,7 @@ pub fn compare(mut old: Cache<'_>, mut new: Cache<'_>, old_side: OldSide) -> Vec
 /// Adds the steps that a change of the login or of TLS takes on this service, and corrects what only holds for one step.
 fn add_steps(changes: &mut Vec<Change>, old: &Deployment, new: &Deployment) {
     let has_new_password = changes.iter().any(is_password_rotation);
-    let Some(steps) = backend(new.platform()).access_change(old, new, has_new_password) else { return };
+    let Some(steps) = backend(new.platform).access_change(old, new, has_new_password) else { return };
     for change in changes.iter_mut() {
         let is_access = [Property::Password, Property::Tls].map(subject).contains(&change.subject);
         if is_access || change.is_setting(REQUIREPASS) {
@@ -212,7 +211,7 @@ fn keep_comparable(old: &mut Cache<'_>, new: &mut Cache<'_>, old_side: OldSide) 
     // A service never reports the password. One that leaves the spec does not open the cache if users or the service
     // provide another. The change of the default user then says what happens.
     let is_replaced = wanted.get(&requirepass).value == ConfigValue::Unset
-        && (!new.deployment.users.is_empty() || new.deployment.platform().capabilities().always_has_password);
+        && (!new.deployment.users.is_empty() || new.deployment.platform.capabilities().always_has_password);
     if is_replaced || old_side == OldSide::Reported {
         live.remove(&requirepass);
         wanted.remove(&requirepass);
@@ -221,8 +220,8 @@ fn keep_comparable(old: &mut Cache<'_>, new: &mut Cache<'_>, old_side: OldSide) 
         if live.users.origin != UsersOrigin::NoAcl {
             live.users.origin = UsersOrigin::Reported;
         }
-        live.users.reduce_to_shown(Account::can_log_in);
-        wanted.users.reduce_to_shown(Account::can_log_in);
+        live.users.reduce_to_shown(User::can_log_in);
+        wanted.users.reduce_to_shown(User::can_log_in);
     }
 }
 
@@ -235,7 +234,7 @@ fn config_changes(
 ) -> Vec<Change> {
     let live = &old.config;
     let wanted = &new.config;
-    let platform = new.deployment.platform();
+    let platform = new.deployment.platform;
     // Some APIs never show what CONFIG SET has set, so only compare the settings that both sides have.
     if old_side == OldSide::Reported && !platform.capabilities().reports_parameters {
         differences
@@ -264,7 +263,7 @@ fn config_changes(
     changes
 }
 
-fn is_hidden(entry: &ConfigEntry) -> bool {
+fn is_hidden(entry: &Setting) -> bool {
     matches!(entry.value, ConfigValue::Unknown(UnknownValue::Hidden | UnknownValue::NeverReported))
 }
 
@@ -292,12 +291,12 @@ pub(super) fn compare_endpoint(
         }
     }
     // No parameter sets `appendonly`, but INFO shows it, so it can be compared.
-    if let Some(value) = node.config().and_then(|config| config.value(APPENDONLY)) {
-        let origin = ValueOrigin::Written(node.setting(APPENDONLY).and_then(|setting| setting.value_span));
-        wanted.set(SettingKey::Setting(APPENDONLY.to_owned()), vec![value.clone()], origin);
+    if let Some(value) = node.directives().and_then(|config| config.value(APPENDONLY)) {
+        let origin = Origin::Written(node.setting(APPENDONLY).and_then(|setting| setting.value_span));
+        wanted.set(&SettingKey::Setting(APPENDONLY.to_owned()), vec![value.clone()], origin);
     }
-    live.users.reduce_to_shown(|account| account.permissions.enabled);
-    wanted.users.reduce_to_shown(Account::can_log_in);
+    live.users.reduce_to_shown(|account| account.permissions().enabled);
+    wanted.users.reduce_to_shown(User::can_log_in);
 
     let mut differences = cachewright_model::compare(&live, &wanted);
     differences.settings.retain(|difference| difference.is_certain);

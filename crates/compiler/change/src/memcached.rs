@@ -1,6 +1,6 @@
 //! What changes do to the items of a pool of memcached servers.
 
-use cachewright_model::{AnyNode, ReadConfig, ServerConfig};
+use cachewright_model::{AnyNode, ServerConfig};
 use cachewright_servers::names::{
     DISABLE_CAS, ENABLE_SASL, EXT_PATH, MAX_ITEM_SIZE, MEMORY_FILE, MEMORY_LIMIT, NO_CHUNKED_ITEMS,
     NO_MODERN, NO_SLAB_REASSIGN, PROTOCOL, SLAB_CHUNK_MAX, SLAB_GROWTH_FACTOR, SLAB_MIN_SIZE, SLAB_REASSIGN,
@@ -57,7 +57,7 @@ impl Items {
 
 /// Whether a node is stopped in a way that keeps its items. With extstore, memcached never loads them again.
 pub fn has_warm_restarts(node: &AnyNode<'_>) -> bool {
-    node.platform().has_units() && node.option(MEMORY_FILE).is_some() && node.setting(EXT_PATH).is_none()
+    node.platform().has_units() && node.option_word(MEMORY_FILE).is_some() && node.setting(EXT_PATH).is_none()
 }
 
 /// Whether a running server can be sent commands that change a setting. The binary protocol has none.

@@ -1,6 +1,6 @@
 //! The order in which the changes of one server can be made, and how they affect each other.
 
-use cachewright_model::{AnyNode, NodeKind, ReadConfig, ServerConfig, Topology};
+use cachewright_model::{AnyNode, NodeKind, ServerConfig, Topology};
 use cachewright_render::client_files;
 use cachewright_servers::names::{
     APPENDONLY, MAXCLIENTS, PROTECTED_MODE, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION,

@@ -10,7 +10,7 @@ use cachewright_diagnostic::Owner;
 use cachewright_lint::{first_outage, is_entry_lowered};
 use cachewright_model::failover::replication_groups;
 use cachewright_model::spec::{Lint, NameMap, Purpose, SecretRef, Survives};
-use cachewright_model::{Deployment, Host, Model, ReadConfig};
+use cachewright_model::{Deployment, Host, Model};
 use cachewright_render::secrets;
 use cachewright_servers::names::DIR;
 use cachewright_servers::value::format_size;
@@ -149,7 +149,7 @@ fn promise_change(old: &Deployment, new: &Deployment) -> Option<Change> {
     let promises = [old, new].map(|side| side.spec.survives.map(|survives| survives.value));
     let [old_rank, new_rank] =
         promises.map(|promise| WEAKEST_FIRST.iter().position(|other| *other == promise));
-    if new_rank >= old_rank || new.platform().is_managed() {
+    if new_rank >= old_rank || new.platform.is_managed() {
         return None;
     }
     let [before, after] = promises.map(|promise| Some(promise?.name().to_owned()));
@@ -162,7 +162,7 @@ fn layout_change(
     (old_model, old): (&Model, &Deployment),
     (new_model, new): (&Model, &Deployment),
 ) -> Option<Change> {
-    if !old.has_replicas() || old.topology.name() != new.topology.name() || !new.platform().has_hosts() {
+    if !old.has_replicas() || old.topology.name() != new.topology.name() || !new.platform.has_hosts() {
         return None;
     }
     let hosts = [hosts_of(old_model, old), hosts_of(new_model, new)];
@@ -177,10 +177,10 @@ fn layout_change(
     let knows_zones = hosts.iter().flatten().all(|host| host.zone().is_some());
     let kinds: &[Survives] = if knows_zones { &[Survives::Host, Survives::Zone] } else { &[Survives::Host] };
     for &kind in kinds {
-        if first_outage(old_model, old, kind).is_some() {
+        if first_outage(&old_model.fleet(), old, kind).is_some() {
             return None;
         }
-        if let Some(outage) = first_outage(new_model, new, kind) {
+        if let Some(outage) = first_outage(&new_model.fleet(), new, kind) {
             let [before, after] =
                 ["survives", "does not survive"].map(|verb| Some(format!("{verb} a {}", kind.name())));
             let change = Change::new(Subject::Topology, ChangeClass::Changed, after.into(), before.into());
@@ -218,7 +218,7 @@ fn data_dirs(deployment: &Deployment) -> BTreeSet<String> {
     if deployment.is_memcached() {
         return BTreeSet::new();
     }
-    deployment.configs().filter_map(|config| config.text(DIR).map(str::to_owned)).collect()
+    deployment.servers().filter_map(|config| config.config.text(DIR).map(str::to_owned)).collect()
 }
 
 /// Each deployment of the new spec, with the secrets that its nodes get both before and after the edit.

@@ -6,8 +6,8 @@
 use cachewright_model::peers::Address;
 use cachewright_model::users::{DEFAULT_USER, UsersOrigin};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, Derivation, ReadConfig, ServerConfig, Service, SettingDifference, SettingKey,
-    UnknownValue, ValueOrigin,
+    ConfigValue, Derivation, Origin, ServerConfig, Service, Setting, SettingDifference, SettingKey,
+    UnknownValue,
 };
 use cachewright_servers::catalog::{directive, module};
 use cachewright_servers::names::{
@@ -64,7 +64,7 @@ pub(super) fn changes(difference: &SettingDifference, old: &ServerConfig, new: &
     }
 }
 
-fn is_not_understood(entry: &ConfigEntry) -> bool {
+fn is_not_understood(entry: &Setting) -> bool {
     matches!(entry.value, ConfigValue::Unknown(UnknownValue::NotUnderstood(_)))
 }
 
@@ -81,7 +81,7 @@ struct SettingComparison<'c> {
 impl SettingComparison<'_> {
     /// Whether the old value is what a server has now.
     fn is_running(&self) -> bool {
-        self.difference.old.origin == ValueOrigin::Reported
+        self.difference.old.origin == Origin::Reported
     }
 
     /// Whether the new value is the default of a module's setting that no running server has shown.
@@ -89,14 +89,14 @@ impl SettingComparison<'_> {
         let SettingDifference { key, new, .. } = self.difference;
         let Some(directive) = directive(self.new.target, key.name()) else { return false };
         let owner = module::owner_of(self.new.target.engine, directive);
-        new.origin == ValueOrigin::Default && owner.is_some_and(|module| !module.has_shown_default(directive))
+        new.origin == Origin::Default && owner.is_some_and(|module| !module.has_shown_default(directive))
     }
 
     /// Whether the difference in `replicaof` or `sentinel monitor` is an edit of a line that a person wrote. Running
     /// servers change their roles themselves, and a spec only has the initial ones: `running/group/` compares those.
     fn is_edit_of_role(&self) -> bool {
         let SettingDifference { old, new, .. } = self.difference;
-        !self.is_running() && [old, new].iter().any(|entry| matches!(entry.origin, ValueOrigin::Written(_)))
+        !self.is_running() && [old, new].iter().any(|entry| matches!(entry.origin, Origin::Written(_)))
     }
 
     fn subject(&self) -> Subject {
@@ -125,14 +125,14 @@ impl SettingComparison<'_> {
             }
             _ => return None,
         };
-        Some(change.with_span(new.origin.span()))
+        Some(change.with_span(new.place()))
     }
 
     /// The change for an ordinary setting, with its risk and the action that makes it.
     fn change(&self) -> Change {
         let SettingDifference { key, old, new, .. } = self.difference;
         let [live, wanted] = setting_values(self.difference, self.old, self.new);
-        let are_defaults = old.origin == ValueOrigin::Default && new.origin == ValueOrigin::Default;
+        let are_defaults = old.origin == Origin::Default && new.origin == Origin::Default;
         if are_defaults && self.old.target.release() != self.new.target.release() {
             // It comes with the new version, and needs no step of its own.
             let subject = Subject::Default(setting_name(self.difference, self.new));
@@ -150,7 +150,7 @@ impl SettingComparison<'_> {
             hazard = Some(Harm::UnknownValue.hazard());
         }
         let change = Change { hazard, ..Change::new(self.subject(), class, wanted, live) };
-        let change = change.action(cost::action(self.difference, self.new)).with_span(new.origin.span());
+        let change = change.action(cost::action(self.difference, self.new)).with_span(new.place());
         self.adjust_special_setting(change)
     }
 
@@ -188,7 +188,7 @@ impl SettingComparison<'_> {
         match key.name() {
             REQUIREPASS => self.requirepass_change(change),
             // The keys of a cache may be lost. In `diff`, the edit that makes it a cache needs its review.
-            name if self.is_running() && matches!(new.origin, ValueOrigin::Derived(Derivation::Cache, _)) => {
+            name if self.is_running() && matches!(new.origin, Origin::Derived(Derivation::Cache, _)) => {
                 let change = Change { hazard: None, ..change };
                 match name {
                     SAVE => change.note(RESTARTS_COLD),
@@ -209,11 +209,11 @@ impl SettingComparison<'_> {
                  the reported directory, put the reported path into the spec",
             ),
             // A derived path depends on the engine, the name and the port, so the user may not know that it changes.
-            DIR if matches!(new.origin, ValueOrigin::Derived(..)) && change.hazard.is_some() => {
+            DIR if matches!(new.origin, Origin::Derived(..)) && change.hazard.is_some() => {
                 change.note("to keep the old path, set `nodes.NAME.data-dir`")
             }
             DBFILENAME | APPENDFILENAME | CLUSTER_CONFIG_FILE
-                if [old, new].iter().any(|side| matches!(side.origin, ValueOrigin::Derived(..))) =>
+                if [old, new].iter().any(|side| matches!(side.origin, Origin::Derived(..))) =>
             {
                 change.note("the name follows from the nodes that share the machine: to keep it, set it in `nodes.NAME.config`")
             }
@@ -257,9 +257,9 @@ impl SettingComparison<'_> {
         let acl_file = self.new.get(&SettingKey::setting(&self.new.target, ACLFILE));
         let Some(old) = self.old.users.get(DEFAULT_USER) else { return false };
         let Some(new) = self.new.users.get(DEFAULT_USER) else { return false };
-        matches!(acl_file.origin, ValueOrigin::Derived(..))
+        matches!(acl_file.origin, Origin::Derived(..))
             && new.is_open()
-            && new.permissions.root.includes(&old.permissions.root)
+            && new.permissions().root.includes(&old.permissions().root)
     }
 
     /// A change in how a sentinel monitors `primary`. `part` is the option that differs, or `None` for the whole
@@ -272,7 +272,7 @@ impl SettingComparison<'_> {
         live: ComparedValue,
     ) -> Change {
         Change::new(Subject::watch(primary, part), ChangeClass::Changed, wanted, live)
-            .with_span(self.difference.new.origin.span())
+            .with_span(self.difference.new.place())
     }
 
     /// Compares a `sentinel monitor` line: whether the primary is monitored at all, at which address, and with which
@@ -342,7 +342,7 @@ struct MonitorLine {
 
 impl MonitorLine {
     /// `None` also if the line is invalid, or must not be shown.
-    fn new(entry: &ConfigEntry) -> Option<Self> {
+    fn new(entry: &Setting) -> Option<Self> {
         if entry.is_confidential {
             return None;
         }
@@ -364,8 +364,8 @@ impl MonitorLine {
 /// `maxclients` is capped at startup to the open file limit minus 32 (`CONFIG_MIN_RESERVED_FDS`
 /// and `adjustOpenFilesLimit`, server.c). Servers do not report this. It is assumed if the limit would be a usual one:
 /// a power of two or a multiple of 1000.
-fn lowered_maxclients(live: &ConfigEntry, wanted: &ConfigEntry, change: Change) -> Change {
-    let number = |entry: &ConfigEntry| u32::try_from(entry.value.known()?.as_number()?).ok();
+fn lowered_maxclients(live: &Setting, wanted: &Setting, change: Change) -> Change {
+    let number = |entry: &Setting| u32::try_from(entry.value.known()?.as_number()?).ok();
     let Some(live) = number(live) else { return change };
     let Some(wanted) = number(wanted) else { return change };
     let limit = u64::from(live) + Service::RESERVED_FDS;

@@ -7,7 +7,7 @@
 //! Here, a *move* is that whole procedure for one server, and the *switch* is its middle step. *Peers* are the
 //! servers and sentinels that it exchanges data with, and *links* are the connections between them.
 
-use cachewright_model::{AnyNode, Listeners, ReadConfig, ServerConfig};
+use cachewright_model::{AnyNode, Listeners, ServerConfig};
 use cachewright_servers::catalog::{Target, Version, directive};
 use cachewright_servers::names::{
     CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_PORT, PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION,
@@ -71,13 +71,13 @@ impl TlsMove {
     /// The move from a server's current configuration to its node in the spec. `None` if nothing moves, or if it is
     /// not a Redis or Valkey server on a host. Also `None` if the plain port gets another number: its peers then see
     /// a different server.
-    pub fn new(old: &impl ReadConfig, old_target: &Target, node: &AnyNode<'_>) -> Option<Self> {
+    pub fn new(old: &ServerConfig, old_target: &Target, node: &AnyNode<'_>) -> Option<Self> {
         let deployment = node.deployment;
         if !deployment.is_server() || !node.platform().has_units() {
             return None;
         }
         let from = Listeners::from_config(old)?;
-        let to = Listeners::from_config(&node.config()?)?;
+        let to = Listeners::from_config(node.directives()?)?;
         if from == to || from.plain_port.zip(to.plain_port).is_some_and(|(old, new)| old != new) {
             return None;
         }
@@ -239,7 +239,7 @@ fn tls_uses(listeners: Listeners) -> u8 {
 
 /// The port of the cluster bus. An announced port comes first, because an unfinished move has set it. The rest follows
 /// `clusterInit` in cluster.c.
-fn bus_port(config: &impl ReadConfig, listeners: Listeners) -> Option<u16> {
+fn bus_port(config: &ServerConfig, listeners: Listeners) -> Option<u16> {
     for name in [CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_PORT] {
         if let Some(port @ 1..) = config.number_as::<u16>(name) {
             return Some(port);

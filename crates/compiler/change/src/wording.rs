@@ -3,7 +3,7 @@
 use std::fmt;
 
 use cachewright_diagnostic::output::help;
-use cachewright_model::{ConfigEntry, ConfigValue, NodeKind, ServerConfig, SettingDifference, ValueOrigin};
+use cachewright_model::{ConfigValue, NodeKind, Origin, ServerConfig, Setting, SettingDifference};
 use cachewright_servers::catalog::directive;
 use cachewright_servers::value::Value;
 
@@ -41,8 +41,8 @@ pub(super) fn setting_values(
 }
 
 /// One side of a difference. `config` is the configuration that `entry` is from.
-fn shown_value(entry: &ConfigEntry, difference: &SettingDifference, config: &ServerConfig) -> ComparedValue {
-    let is_running = difference.old.origin == ValueOrigin::Reported;
+fn shown_value(entry: &Setting, difference: &SettingDifference, config: &ServerConfig) -> ComparedValue {
+    let is_running = difference.old.origin == Origin::Reported;
     match &entry.value {
         ConfigValue::Known(_) | ConfigValue::Repeated(_) => {
             let lines = entry.value.lines().to_vec();

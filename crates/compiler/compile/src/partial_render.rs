@@ -51,7 +51,7 @@ impl BrokenSpec<'_> {
             .any(|error| error.owner.as_ref().is_some_and(|owner| owner.as_deref() == deployment.owner()));
         let is_known = |name: &str| self.model.keyspaces.iter().any(|keyspace| keyspace.name.value == name);
         self.can_render(deployment)
-            && deployment.invalid_settings.is_empty()
+            && !deployment.has_gaps()
             && !has_error
             && deployment.spec.users.iter().all(|(_, user)| keyspace_names(user).all(is_known))
     }

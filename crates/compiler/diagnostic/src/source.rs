@@ -1,7 +1,8 @@
 //! Source files, and spans in them.
 //!
 //! Besides real files, [`Sources`] holds *mapped* sources: text that was assembled from parts of files, such as a
-//! server's command line after its variables were expanded. [`Sources::resolve`] leads from there to the real file.
+//! server's command line after its variables were expanded. [`Sources::resolve`] leads from there to the real file. A
+//! *running* source is a server that has no file: it has no text, and each of its spans names one thing that it reports.
 
 use std::fmt;
 use std::ops::Range;
@@ -101,6 +102,8 @@ pub struct Source {
     line_starts: Vec<u32>,
     /// Empty for assembled text, whose map has the marks.
     pub(crate) secrets: Vec<Range<usize>>,
+    /// For a running server: the name of what each span is about, by the span's start. `None` for a file.
+    reported: Option<Vec<String>>,
 }
 
 impl fmt::Debug for Source {
@@ -115,7 +118,20 @@ impl Source {
         let line_starts = std::iter::once(0)
             .chain(text.bytes().enumerate().filter(|(_, b)| *b == b'\n').map(|(i, _)| offset(i + 1)))
             .collect();
-        Source { name, text, syntax: Syntax::Spec, map: None, line_starts, secrets: Vec::new() }
+        Source {
+            name,
+            text,
+            syntax: Syntax::Spec,
+            map: None,
+            line_starts,
+            secrets: Vec::new(),
+            reported: None,
+        }
+    }
+
+    /// Whether it is a running server, and so has no lines.
+    pub fn is_running(&self) -> bool {
+        self.reported.is_some()
     }
 
     /// Whether it is text that was assembled from files.
@@ -166,6 +182,20 @@ impl Sources {
         let id = SourceId(offset(self.files.len()));
         self.files.push(Arc::new(Source { syntax, ..Source::new(name.into(), text.into()) }));
         id
+    }
+
+    /// Adds a running server. The empty span at its start is the server as a whole.
+    pub fn add_running(&mut self, address: String) -> SourceId {
+        let source = Source::new(address, String::new());
+        self.files.push(Arc::new(Source { syntax: Syntax::RedisConf, reported: Some(Vec::new()), ..source }));
+        SourceId(offset(self.files.len() - 1))
+    }
+
+    /// A new span for something that a running server reports, such as a setting. [`Self::slice`] gives its `name`.
+    pub fn add_reported(&mut self, server: SourceId, name: String) -> Span {
+        let names = self.get_mut(server).reported.get_or_insert_default();
+        names.push(name);
+        Self::span(server, names.len() - 1..names.len())
     }
 
     /// Adds text that was assembled from files, so that it can be parsed like one. Spans in it must be
@@ -228,17 +258,27 @@ impl Sources {
 
     /// Empty if the span is out of range. It may be a secret: for a message, use [`Self::quote`].
     pub fn slice(&self, span: Span) -> &str {
-        self.get(span.source).text.get(span.range()).unwrap_or("")
+        let source = self.get(span.source);
+        match &source.reported {
+            Some(names) if span.start < span.end => names.get(span.start as usize).map_or("", String::as_str),
+            _ => source.text.get(span.range()).unwrap_or(""),
+        }
     }
 
     /// The line on which a span begins.
     pub fn line(&self, span: Span) -> &str {
+        if self.get(span.source).is_running() {
+            return self.slice(span);
+        }
         self.slice(self.line_span(span.shrink_to_start()))
     }
 
     /// The whole lines that a span touches, without the last line break.
     pub fn line_span(&self, span: Span) -> Span {
         let source = self.get(span.source);
+        if source.is_running() {
+            return span;
+        }
         let line = |byte: u32| source.line_range(source.line_column(byte).line);
         Self::span(span.source, line(span.start).start..line(span.end).end)
     }
@@ -247,7 +287,11 @@ impl Sources {
     pub fn locate(&self, span: Span) -> FilePosition<'_> {
         let span = self.resolve(span);
         let source = self.get(span.source);
-        FilePosition { file: &source.name, start: source.line_column(span.start) }
+        FilePosition {
+            file: &source.name,
+            start: source.line_column(span.start),
+            is_running: source.is_running(),
+        }
     }
 
     /// Every file in the order it was added.
@@ -265,10 +309,15 @@ impl Sources {
 pub struct FilePosition<'a> {
     pub file: &'a str,
     pub start: LineColumn,
+    /// Whether `file` is the address of a running server, so that `start` means nothing.
+    pub is_running: bool,
 }
 
 impl fmt::Display for FilePosition<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_running {
+            return f.write_str(self.file);
+        }
         write!(f, "{}:{}:{}", self.file, self.start.line, self.start.column)
     }
 }

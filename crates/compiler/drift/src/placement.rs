@@ -95,7 +95,7 @@ fn remedy(
     problem: SetProblem,
     shell: &UserShell,
 ) -> Action {
-    if problem == SetProblem::NoSuccessor && deployment.in_cluster() && deployment.platform().has_hosts() {
+    if problem == SetProblem::NoSuccessor && deployment.in_cluster() && deployment.platform.has_hosts() {
         return Action::Run {
             purpose: "move each replica back to its shard".to_owned(),
             command: shell.apply_roles(deployment),

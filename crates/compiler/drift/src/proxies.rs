@@ -11,7 +11,7 @@ const REASON: &str =
 /// Reports once for each deployment, with the first of its nodes that could be read. In containers, the proxy gets its
 /// file together with the servers.
 pub(crate) fn add_changes(model: &Model, reports: &mut [NodeReport<'_>]) {
-    for deployment in model.servers().filter(|deployment| deployment.platform().has_hosts()) {
+    for deployment in model.servers().filter(|deployment| deployment.platform.has_hosts()) {
         let Some(proxy) = deployment.proxy() else { continue };
         let mut own = reports.iter_mut().filter(|report| std::ptr::eq(report.node.deployment, deployment));
         if let Some(changes) = own.find_map(|report| report.outcome.as_mut().ok()) {

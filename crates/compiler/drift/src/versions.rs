@@ -82,7 +82,7 @@ fn has_setting_or_module(server: &ServerState, name: &str) -> bool {
     if server.observed.modules.iter().any(|module| module == name) {
         return true;
     }
-    match server.config.setting(name).value {
+    match server.config.in_effect(name).value {
         ConfigValue::Known(Value::Bool(is_on)) => is_on,
         ConfigValue::Known(Value::Text(text)) => !text.is_empty(),
         ConfigValue::Known(value) => value.as_number() != Some(0) && value.as_enum() != Some("no"),

@@ -118,6 +118,8 @@ impl OriginReport<'_> {
             Origin::Profile(span) => explicit(span, "a profile"),
             Origin::Deployment(span) => explicit(span, "the deployment"),
             Origin::Node(span) => explicit(span, "the node"),
+            Origin::Written(Some(span)) => explicit(span, "the server's own file"),
+            Origin::Written(None) | Origin::Reported | Origin::Running(_) => "the server".to_owned(),
             Origin::Derived(derivation, span) => {
                 format!("{}  (derived from {derivation})", self.sources.locate(span))
             }
@@ -144,7 +146,7 @@ fn value(source: &SettingSource<'_>, sources: &Sources) -> Option<String> {
         SettingSource::Set { setting, .. } if setting.value_span.is_some_and(is_secret) => {
             Some(MASK.to_owned())
         }
-        SettingSource::Set { setting, .. } => Some(setting.value.to_string()),
+        SettingSource::Set { setting, .. } => Some(setting.spelling()),
         SettingSource::Unset { default } => default.map(str::to_owned),
         SettingSource::Monitor { primary, quorum } => {
             let (host, port) = primary.value;

@@ -2,8 +2,9 @@
 //! Who can do what is computed in [`cachewright_model::access`].
 
 use cachewright_diagnostic::{Span, Spanned};
+use cachewright_model::Part;
 use cachewright_model::access::default_user;
-use cachewright_model::{Deployment, ReadConfig, User};
+use cachewright_model::{ServerSet, User};
 use cachewright_servers::names::{ACLFILE, BIND, PROTECTED_MODE, REQUIREPASS, USER};
 use cachewright_servers::text::acl::{AclRule, write_rule};
 
@@ -12,46 +13,32 @@ pub(super) const GIVES_PASSWORDS_AWAY: &str = "one forged message makes all serv
 
 /// Whether a setting that the users or their passwords come from could not be read. The strings are keys of a
 /// deployment in the spec, and the constants are directives.
-pub(super) fn has_invalid_users(deployment: &Deployment) -> bool {
-    deployment.has_invalid(&[
-        "replication",
-        "observer",
-        "users",
-        "config",
-        "profiles",
-        REQUIREPASS,
-        ACLFILE,
-        USER,
-    ])
+pub(super) fn has_invalid_users(set: &ServerSet) -> bool {
+    set.lacks(&[Part::Replication, Part::Observer, Part::Users])
+        || set.is_unknown(&[REQUIREPASS, ACLFILE, USER])
 }
 
 /// Whether a setting that affects who gets in could not be read.
-pub(super) fn has_invalid_auth_settings(deployment: &Deployment) -> bool {
-    has_invalid_users(deployment) || deployment.has_invalid(&[BIND, PROTECTED_MODE])
+pub(super) fn has_invalid_auth_settings(deployment: &ServerSet) -> bool {
+    has_invalid_users(deployment) || deployment.is_unknown(&[BIND, PROTECTED_MODE])
 }
 
 /// The users whose ACL rules were written by hand, rather than derived by cachewright, and have no errors.
-pub(super) fn handwritten_users(deployment: &Deployment) -> impl Iterator<Item = &User> {
+pub(super) fn handwritten_users(deployment: &ServerSet) -> impl Iterator<Item = &User> {
     deployment.users.iter().filter(|user| user.derived_from.is_none() && user.rules_valid)
-}
-
-/// Where the spec gives a user `library = "client"`. The rules that are derived from that have this span.
-pub(super) fn general_library_span(deployment: &Deployment, user: &User) -> Option<Span> {
-    let mut libraries = deployment.spec.users.get(&user.name)?.libraries();
-    libraries.find(|library| library.is_general()).map(|library| library.span)
 }
 
 /// The empty span after one of a user's ACL rules, for a fix. `None` unless the rule's span is exact, which it is not
 /// if the rule is derived, or in a TOML string with escapes.
-pub(super) fn end_of_rule(deployment: &Deployment, user: &User, rule: &Spanned<AclRule>) -> Option<Span> {
-    let is_derived = general_library_span(deployment, user) == Some(rule.span);
+pub(super) fn end_of_rule(user: &User, rule: &Spanned<AclRule>) -> Option<Span> {
+    let is_derived = user.general_library_span == Some(rule.span);
     let width = usize::try_from(rule.span.end - rule.span.start).ok()?;
     (!is_derived && format_acl_rule(&rule.value).len() == width)
         .then_some(Span { start: rule.span.end, ..rule.span })
 }
 
 /// Help text on how to require a password, for a server that is configured by its own files instead of a spec.
-pub(super) fn password_step(deployment: &Deployment) -> &'static str {
+pub(super) fn password_step(deployment: &ServerSet) -> &'static str {
     // `requirepass` does nothing if the default user has ACL rules, or if there is an ACL file.
     if has_written_nopass(deployment) {
         "replace `nopass` in the rules of `default` with `>PASSWORD`"
@@ -62,12 +49,12 @@ pub(super) fn password_step(deployment: &Deployment) -> &'static str {
     }
 }
 
-fn has_acl_file(deployment: &Deployment) -> bool {
-    deployment.configs().any(|server| server.text(ACLFILE).is_some_and(|path| !path.is_empty()))
+fn has_acl_file(deployment: &ServerSet) -> bool {
+    deployment.servers().any(|server| server.config.text(ACLFILE).is_some_and(|path| !path.is_empty()))
 }
 
 /// Whether the rules of the default user spell out `nopass`.
-pub(super) fn has_written_nopass(deployment: &Deployment) -> bool {
+pub(super) fn has_written_nopass(deployment: &ServerSet) -> bool {
     let nopass = default_user(deployment)
         .and_then(|user| user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass));
     // A rule that is implied, and not written, has an empty span.
@@ -108,4 +95,9 @@ mod tests {
         assert_eq!(abbreviated_quoted_list(&names(3)), "`c0`, `c1` and `c2`");
         assert_eq!(abbreviated_quoted_list(&names(5)), "`c0`, `c1`, `c2` and 2 more");
     }
+}
+
+/// Whether any setting for TLS is invalid or could not be read.
+pub(super) fn has_unknown_tls(set: &ServerSet) -> bool {
+    set.doubts.about_all().is_some() || set.doubts.iter().any(|(name, _)| name.starts_with("tls-"))
 }

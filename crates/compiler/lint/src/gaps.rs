@@ -1,10 +1,11 @@
 //! Finds the gaps in a check: the parts of an input that rules need, but that are unreadable or invalid. A server
 //! without gaps has had all of its settings checked.
 
+use cachewright_model::Part;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Fact, Rule};
-use cachewright_model::{Deployment, Knowledge};
+use cachewright_model::{Knowledge, ServerSet};
 use cachewright_servers::catalog::{memcached, sentinel};
 
 /// Something that a rule needs, and that is in the input but could not be read or has an error.
@@ -24,18 +25,19 @@ impl Gap {
     }
 }
 
-/// The gaps of one deployment. `knowledge` is that of its model.
-pub fn gaps(knowledge: Knowledge, deployment: &Deployment) -> BTreeSet<Gap> {
-    let mut knowledge = knowledge.on(deployment.platform());
-    let has_no_settings = deployment.spec_partially_parsed || deployment.has_invalid(&["config", "profiles"]);
+/// The gaps of one set. `knowledge` is that of its fleet. `is_partly_parsed` says whether a file of its spec has a syntax
+/// error.
+pub fn gaps(knowledge: Knowledge, deployment: &ServerSet, is_partly_parsed: bool) -> BTreeSet<Gap> {
+    let mut knowledge = knowledge.on(deployment.platform);
+    let has_no_settings = deployment.doubts.about_all().is_some() || is_partly_parsed;
     let has_invalid_user = deployment.users.iter().any(|user| !user.rules_valid);
     // A fact whose part of the spec has errors counts as unreadable.
     let has_errors = [
         (Fact::Settings, has_no_settings),
-        (Fact::Users, has_invalid_user || deployment.has_invalid(&["users"])),
-        (Fact::Links, deployment.has_invalid(&["replication", "observer", "auth"])),
-        (Fact::Replicas, !deployment.all_nodes_resolved || deployment.has_invalid(&["replicas"])),
-        (Fact::Intent, deployment.has_invalid(&["survives"])),
+        (Fact::Users, has_invalid_user || deployment.lacks(&[Part::Users])),
+        (Fact::Links, deployment.lacks(&[Part::Replication, Part::Observer, Part::Auth])),
+        (Fact::Replicas, !deployment.all_nodes_resolved || deployment.lacks(&[Part::Replicas])),
+        (Fact::Intent, deployment.lacks(&[Part::Survives])),
     ];
     for (fact, has_error) in has_errors {
         if has_error && knowledge.known.has(fact) {
@@ -50,15 +52,17 @@ pub fn gaps(knowledge: Knowledge, deployment: &Deployment) -> BTreeSet<Gap> {
         gaps.extend(needs.without(knowledge.known).iter().map(Gap::Fact));
     }
     if !has_no_settings {
-        let names = deployment.invalid_settings.iter().chain(&deployment.misread_options);
-        gaps.extend(names.filter(|name| is_setting(deployment, name)).cloned().map(Gap::Setting));
+        let names = deployment.doubts.iter().map(|(name, _)| name);
+        gaps.extend(
+            names.filter(|name| is_setting(deployment, name)).map(|name| Gap::Setting(name.to_owned())),
+        );
     }
     gaps
 }
 
 /// Whether the catalog has a setting of this name. Other names are not gaps: no rule reads them, and printing one could
 /// reveal a misplaced password.
-fn is_setting(deployment: &Deployment, name: &str) -> bool {
+fn is_setting(deployment: &ServerSet, name: &str) -> bool {
     if deployment.is_memcached() {
         return memcached::option(name).is_some();
     }

@@ -42,11 +42,11 @@
 
 mod access;
 pub mod conf;
+mod context;
 pub mod example;
 pub mod failover;
 mod gaps;
 mod lints;
-mod memcached;
 mod nodes;
 mod rules;
 mod runtime;
@@ -55,61 +55,75 @@ mod testing;
 mod threshold;
 
 use cachewright_diagnostic::{Audience, Diagnostic, Diagnostics, Fact, Facts, Owner, Rule};
-use cachewright_model::Model;
+use cachewright_model::{Fleet, Model};
 
+use self::context::{Context, Subject};
 pub use self::gaps::{Gap, gaps};
-pub use self::lints::{apply_lints, is_entry_lowered, lint_level, lowered_by_lints};
+pub use self::lints::{apply_lints, drop_consequences, is_entry_lowered, lint_level, lowered_by_lints};
 pub use self::rules::{check_running_release, first_outage, refusing_peers};
 
-/// A rule with the function that checks it.
+/// A rule with one of the functions that check it.
 struct Check {
     rule: &'static Rule,
-    run: fn(&Model, &mut Diagnostics),
+    subject: Subject,
 }
 
 inventory::collect!(Check);
 
-/// Declares the `RULE` of a file in `rules/`, and registers the file's `check` function. The first form is for a rule
-/// that an earlier stage also reports.
+/// Declares the `RULE` of a file in `rules/`. The first form is for a rule that an earlier stage also reports.
 macro_rules! rule {
     ($declared:path) => {
         use $declared as RULE;
-        inventory::submit!($crate::Check { rule: RULE, run: check });
     };
     ($($declaration:tt)*) => {
         cachewright_diagnostic::declare_rule!(RULE, $($declaration)*);
-        inventory::submit!($crate::Check { rule: RULE, run: check });
     };
 }
 use rule;
 
-/// Runs every rule whose facts the model has. The diagnostics have their default levels, and are not sorted.
+/// Registers the functions that check the file's `RULE`, each in its [`Subject`].
+macro_rules! checks {
+    ($($subject:ident($function:ident)),+) => {
+        $(inventory::submit!($crate::Check { rule: RULE, subject: $crate::Subject::$subject($function) });)+
+    };
+}
+use checks;
+
+/// Runs every rule whose facts a spec has. The diagnostics have their default levels, and are not sorted.
 pub fn check(model: &Model) -> Diagnostics {
-    let known = model.knowledge.known;
+    run(&model.fleet(), Some(model))
+}
+
+/// Like [`check`], for servers that have no spec.
+pub fn check_servers(fleet: &Fleet<'_>) -> Diagnostics {
+    run(fleet, None)
+}
+
+fn run(fleet: &Fleet<'_>, spec: Option<&Model>) -> Diagnostics {
+    let known = fleet.knowledge.known;
     let audience = if known.has(Fact::Spec) { Audience::Spec } else { Audience::Files };
     let mut diagnostics = Diagnostics::default();
     for check in inventory::iter::<Check>().filter(|check| check.rule.applies(known)) {
-        let mut found = Diagnostics::default();
-        (check.run)(model, &mut found);
-        // Drop the help that is meant for the other kind of input, and then the findings about deployments for which
-        // the rule's facts are not known.
+        let mut found = check.subject.run(check.rule, fleet, spec);
+        // Drop the help that is meant for the other kind of input, and then the findings about sets for which the
+        // rule's facts are not known.
         found.retain_mut(|diagnostic| {
             diagnostic.help.retain(|help| help.audience.is_none_or(|only| only == audience));
-            check.rule.applies(facts_about_owner(model, diagnostic))
+            check.rule.applies(facts_about_owner(fleet, diagnostic))
         });
         diagnostics.append(found);
     }
     diagnostics
 }
 
-/// What is known about the deployment of a finding. One model can have deployments on several platforms, and less is known on some of them.
-fn facts_about_owner(model: &Model, diagnostic: &Diagnostic) -> Facts {
+/// What is known about the set of a finding. One fleet can have sets on several platforms, and less is known on some of them.
+fn facts_about_owner(fleet: &Fleet<'_>, diagnostic: &Diagnostic) -> Facts {
     let owner = match &diagnostic.owner {
-        Some(Owner::Sentinels(name)) => model.sentinel_set(name),
-        Some(Owner::Deployment(name)) => model.deployment(name),
+        Some(Owner::Sentinels(name)) => fleet.sentinel_set(name),
+        Some(Owner::Deployment(name)) => fleet.store(name),
         None => None,
     };
-    owner.map_or(model.knowledge, |deployment| model.knowledge.on(deployment.platform())).known
+    owner.map_or(fleet.knowledge, |set| fleet.knowledge.on(set.platform)).known
 }
 
 /// Whether [`check`] runs this rule, rather than only an earlier or later stage.

@@ -22,13 +22,7 @@ pub fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
     let mut silenced = BTreeSet::new();
     diagnostics.retain_mut(|diagnostic| apply_level(model, today, diagnostic, &mut silenced));
 
-    // This comes after the levels: a cause that is silenced or lowered must not hide what follows from it.
-    let errors: BTreeSet<(&'static Rule, Span)> = diagnostics
-        .iter()
-        .filter(|diagnostic| diagnostic.level == Level::Error)
-        .filter_map(|diagnostic| Some((diagnostic.rule, diagnostic.span()?)))
-        .collect();
-    diagnostics.retain_mut(|diagnostic| diagnostic.cause.is_none_or(|cause| !errors.contains(&cause)));
+    drop_consequences(diagnostics);
 
     // A rule that is not a lint is always an error. After one, the model may be incomplete and rules may have been
     // skipped, so an entry that silenced nothing may still be needed.
@@ -39,6 +33,17 @@ pub fn apply_lints(model: &Model, today: Date, diagnostics: &mut Diagnostics) {
     // The findings about unused entries have configurable levels too.
     unused.retain_mut(|diagnostic| apply_level(model, today, diagnostic, &mut BTreeSet::new()));
     diagnostics.append(unused);
+}
+
+/// Drops the findings whose cause is an error too. This must come after the levels: a cause that is silenced or lowered
+/// must not hide what follows from it.
+pub fn drop_consequences(diagnostics: &mut Diagnostics) {
+    let errors: BTreeSet<(&'static Rule, Span)> = diagnostics
+        .iter()
+        .filter(|diagnostic| diagnostic.level == Level::Error)
+        .filter_map(|diagnostic| Some((diagnostic.rule, diagnostic.span()?)))
+        .collect();
+    diagnostics.retain_mut(|diagnostic| diagnostic.cause.is_none_or(|cause| !errors.contains(&cause)));
 }
 
 /// A rule's level for a deployment or sentinel set, or `None` if the rule is off there.

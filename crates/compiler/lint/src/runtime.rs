@@ -1,6 +1,11 @@
 //! Helpers for rules that compare an existing server with its container or unit.
 
+use cachewright_diagnostic::Fact;
+use cachewright_model::Host;
+use cachewright_model::NodeKind;
+use cachewright_model::ServerConfig;
 use std::fmt;
+use std::ops::Deref;
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{Span, Spanned};
@@ -8,30 +13,34 @@ use cachewright_model::access::{
     Authentication, Reachability, authentication, is_non_empty, node_reachability,
 };
 use cachewright_model::runtime::{Mount, PortScope, PublishedPort, Runtime};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_model::{Fleet, Server};
 use cachewright_servers::names::{
     BIND, DAEMON, DAEMONIZE, DIR, LISTEN, MAXMEMORY, MEMORY_LIMIT, PORT, REPLICAOF, REQUIREPASS, TLS_PORT,
 };
 use cachewright_servers::value::Value;
 
 use super::access::has_invalid_auth_settings;
-use super::memcached::MemcachedServer;
 
-/// An existing server together with the container or systemd unit that runs it. A model with a [`Runtime`] has one
-/// such server. It is displayed as its name in backticks.
+/// A server without a spec, together with the container or systemd unit that runs it. It is displayed as its name in
+/// backticks.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HostedServer<'m> {
-    pub(super) model: &'m Model,
+    server: Server<'m>,
+    pub(super) host: &'m Host,
     pub(super) runtime: &'m Runtime,
-    pub(super) program: Program<'m>,
 }
 
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Program<'m> {
-    /// Redis or Valkey.
-    Redis(EffectiveConfig<'m>),
-    Sentinel(EffectiveConfig<'m>),
-    Memcached(MemcachedServer<'m>),
+impl<'m> Deref for HostedServer<'m> {
+    type Target = Server<'m>;
+
+    fn deref(&self) -> &Server<'m> {
+        &self.server
+    }
+}
+
+/// The container or unit of the fleet's [`HostedServer`].
+pub(super) fn hosted_runtime<'m>(fleet: &Fleet<'m>) -> Option<&'m Runtime> {
+    Some(HostedServer::new(fleet)?.runtime)
 }
 
 /// The TCP ports on which a server accepts clients.
@@ -60,50 +69,36 @@ impl fmt::Display for Listeners {
 }
 
 impl<'m> HostedServer<'m> {
-    pub(super) fn new(model: &'m Model) -> Option<Self> {
-        let runtime = model.runtime.as_ref()?;
-        // The deployments of a sentinel's model are those that it monitors.
-        let program = match (model.sentinel_sets().next(), model.servers().next()) {
-            (Some(set), _) => Program::Sentinel(set.config_for(set.nodes.first()?)),
-            (_, Some(deployment)) => Program::Redis(deployment.config_for(deployment.nodes.first()?)),
-            _ => Program::Memcached(MemcachedServer::all(model).next()?),
-        };
-        Some(HostedServer { model, runtime, program })
-    }
-
-    /// `None` for memcached.
-    pub(super) fn config(&self) -> Option<EffectiveConfig<'m>> {
-        match self.program {
-            Program::Redis(config) | Program::Sentinel(config) => Some(config),
-            Program::Memcached(_) => None,
+    /// `None` unless the fleet is one server that is checked alone, with its container or unit.
+    pub(super) fn new(fleet: &Fleet<'m>) -> Option<Self> {
+        if !fleet.knowledge.known.has(Fact::Runtime) {
+            return None;
         }
+        let server = fleet.all().next()?;
+        Some(HostedServer { server, host: fleet.host(server.host()), runtime: server.runtime()? })
     }
 
     /// `None` for memcached and sentinels.
-    pub(super) fn redis(&self) -> Option<EffectiveConfig<'m>> {
-        self.config().filter(|config| config.deployment.is_server())
-    }
-
-    /// Where the user, and not the image, sets a directive or memcached option.
-    pub(super) fn written_at(&self, name: &str) -> Option<Span> {
-        let span = match self.program {
-            Program::Redis(config) | Program::Sentinel(config) => config.span(name),
-            Program::Memcached(memcached) => memcached.option(name)?.origin.span(),
-        };
-        span.filter(|span| !self.runtime.image_directives.contains(span))
+    pub(super) fn redis(&self) -> Option<&'m ServerConfig> {
+        self.set.is_server().then_some(self.config)
     }
 
     /// Whether a directive certainly has no line.
     pub(super) fn is_unset(&self, name: &str) -> bool {
-        self.config()
-            .is_some_and(|config| config.setting(name).is_none() && !config.deployment.has_invalid(&[name]))
+        self.directives().is_some_and(|config| config.is_unset(name))
+    }
+
+    /// Where the user, and not the image, sets a directive or memcached option.
+    pub(super) fn written_at(&self, name: &str) -> Option<Span> {
+        let setting = if self.set.is_memcached() { self.option(name) } else { self.setting(name) };
+        setting?.origin.span().filter(|span| !self.runtime.image_directives.contains(span))
     }
 
     /// The ports that the server listens on. `None` if they are unknown.
     pub(super) fn listeners(&self) -> Option<Listeners> {
-        Some(match self.program {
-            Program::Memcached(memcached) => Listeners { plain: Some(memcached.only_tcp_port()?), tls: None },
-            Program::Redis(config) | Program::Sentinel(config) => Listeners {
+        Some(match self.directives() {
+            None => Listeners { plain: Some(self.only_tcp_port()?), tls: None },
+            Some(config) => Listeners {
                 plain: enabled_port(config.number(PORT)?),
                 tls: enabled_port(config.number(TLS_PORT)?),
             },
@@ -112,17 +107,11 @@ impl<'m> HostedServer<'m> {
 
     /// The `bind` or `listen` setting, if it only has loopback addresses.
     pub(super) fn loopback_bind(&self) -> Option<Span> {
-        match self.program {
-            Program::Redis(config) | Program::Sentinel(config) => {
-                config.value(BIND)?;
-                let reach = node_reachability(self.model, &config.deployment.shared_settings, config.node)?;
-                if reach == Reachability::Host { config.span(BIND) } else { None }
-            }
-            Program::Memcached(memcached) => {
-                let reach = memcached.reachability(self.model)?;
-                if reach == Reachability::Host { self.written_at(LISTEN) } else { None }
-            }
-        }
+        let (reach, span) = match self.directives() {
+            Some(config) => (config.value(BIND).and(node_reachability(self.host, config)), config.span(BIND)),
+            None => (self.memcached_reachability(self.host), self.written_at(LISTEN)),
+        };
+        if reach == Some(Reachability::Host) { span } else { None }
     }
 
     /// The most widely reachable of the ports that are forwarded to the server.
@@ -141,24 +130,20 @@ impl<'m> HostedServer<'m> {
 
     /// Whether clients have to log in. `None` if that is unknown.
     pub(super) fn requires_login(&self) -> Option<bool> {
-        match self.program {
-            Program::Memcached(memcached) => memcached.requires_authentication(),
-            Program::Redis(config) => {
-                if has_invalid_auth_settings(config.deployment) {
-                    return None;
-                }
-                match authentication(config.deployment, config.node) {
-                    Authentication::Required(_) => Some(true),
-                    Authentication::NotRequired => Some(false),
-                    Authentication::Unknown => None,
-                }
+        match self.kind() {
+            NodeKind::Memcached => self.requires_authentication(),
+            NodeKind::Server if has_invalid_auth_settings(self.set) => None,
+            NodeKind::Server => match authentication(self.set, self.node) {
+                Authentication::Required(_) => Some(true),
+                Authentication::NotRequired => Some(false),
+                Authentication::Unknown => None,
+            },
+            NodeKind::Sentinel
+                if self.runtime.declares_default_user || self.config.is_unknown(&[REQUIREPASS]) =>
+            {
+                None
             }
-            Program::Sentinel(config) => {
-                if self.runtime.declares_default_user || config.deployment.has_invalid(&[REQUIREPASS]) {
-                    return None;
-                }
-                Some(config.setting(REQUIREPASS).is_some_and(is_non_empty))
-            }
+            NodeKind::Sentinel => Some(self.setting(REQUIREPASS).is_some_and(is_non_empty)),
         }
     }
 
@@ -168,7 +153,7 @@ impl<'m> HostedServer<'m> {
 
     /// The setting that makes it fork into the background.
     pub(super) fn daemonize_span(&self) -> Option<Span> {
-        match self.config() {
+        match self.directives() {
             Some(config) if config.bool_equals(DAEMONIZE, true) => config.span(DAEMONIZE),
             Some(_) => None,
             None => self.written_at(DAEMON),
@@ -177,8 +162,8 @@ impl<'m> HostedServer<'m> {
 
     /// `maxmemory` or memcached's `-m` in bytes, if the user sets it.
     pub(super) fn max_memory(&self) -> Option<Spanned<u64>> {
-        if let Program::Memcached(memcached) = self.program {
-            let (megabytes, span) = memcached.explicit_number(MEMORY_LIMIT)?;
+        if self.set.is_memcached() {
+            let (megabytes, span) = self.explicit_number(MEMORY_LIMIT)?;
             return Some(Spanned::new(u64::try_from(megabytes).ok()?.checked_mul(1 << 20)?, span));
         }
         let bytes = self.redis()?.bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?;
@@ -205,11 +190,7 @@ impl<'m> HostedServer<'m> {
 
 impl fmt::Display for HostedServer<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = match self.program {
-            Program::Redis(config) | Program::Sentinel(config) => config.deployment.name.as_str(),
-            Program::Memcached(memcached) => memcached.deployment_name(),
-        };
-        write!(f, "`{name}`")
+        write!(f, "`{}`", self.set.name.value)
     }
 }
 

@@ -1,13 +1,13 @@
 //! The common form of rules that compare one setting with a fixed value.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Rule};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use crate::Context;
+use cachewright_diagnostic::Literal;
+use cachewright_model::Server;
 
 use super::nodes::{describe_nodes, group_by_span};
 
 /// Describes such a rule: when a setting fails, and what to report. Call [`Threshold::check`] to run it.
 pub(super) struct Threshold {
-    pub(super) rule: &'static Rule,
     pub(super) setting: &'static str,
     pub(super) fails_if: Condition,
     /// Builds the diagnostic's title from a description of the affected servers and the setting's value.
@@ -28,44 +28,39 @@ pub(super) enum Condition {
 
 impl Threshold {
     /// Checks every Redis and Valkey server, but no sentinels.
-    pub(super) fn check(&self, model: &Model, diagnostics: &mut Diagnostics) {
-        self.check_where(model, diagnostics, |server| server.deployment.is_server());
+    pub(super) fn check(&self, cx: &Context<'_>) {
+        self.check_where(cx, |server| server.set.is_server());
     }
 
     /// Checks the servers and sentinels for which `applies` returns true. If the failing value is the server's default,
     /// there is no line to point at, so it is reported at the name of the deployment or sentinel set.
-    pub(super) fn check_where(
-        &self,
-        model: &Model,
-        diagnostics: &mut Diagnostics,
-        applies: impl Fn(&EffectiveConfig<'_>) -> bool,
-    ) {
-        for servers in model.servers_and_sentinels() {
-            let violation = |server: &EffectiveConfig<'_>| {
+    pub(super) fn check_where(&self, cx: &Context<'_>, applies: impl Fn(&Server<'_>) -> bool) {
+        for servers in cx.fleet.servers_and_sentinels() {
+            let violation = |server: &Server<'_>| {
                 if !self.fails(server) || !applies(server) {
                     return None;
                 }
-                Some(server.span(self.setting).unwrap_or(servers.name.span))
+                Some(server.config.span(self.setting).unwrap_or(servers.name.span))
             };
             for (span, nodes) in group_by_span(servers, violation) {
                 let first = nodes[0];
-                let value = first.value(self.setting).map_or_default(ToString::to_string);
+                let value = first.config.value(self.setting).map_or_default(ToString::to_string);
                 // Some settings have a different name in older versions.
                 let name = servers.lookup_directive(self.setting).map_or(self.setting, |(_, name)| name);
-                let mut diagnostic =
-                    Diagnostic::new(self.rule, span, (self.title)(&describe_nodes(&nodes), &value))
-                        .suggest_at(first.value_span(name), self.help, name, self.suggested_value.clone());
+                let mut diagnostic = cx
+                    .finding(span, (self.title)(&describe_nodes(&nodes), &value))
+                    .suggest_at(first.config.value_span(name), self.help, name, self.suggested_value.clone());
                 diagnostic.notes.extend(self.note.map(str::to_owned));
-                diagnostics.push(diagnostic.owned_by(servers.owner()));
+                cx.report(diagnostic.owned_by(servers.owner()));
             }
         }
     }
 
-    fn fails(&self, server: &EffectiveConfig<'_>) -> bool {
+    fn fails(&self, server: &Server<'_>) -> bool {
         match self.fails_if {
-            Condition::Above(max) => server.number(self.setting).is_some_and(|value| value > max),
-            Condition::Equals(value) => server.number(self.setting) == Some(value),
-            Condition::Off => server.bool_equals(self.setting, false),
+            Condition::Above(max) => server.config.number(self.setting).is_some_and(|value| value > max),
+            Condition::Equals(value) => server.config.number(self.setting) == Some(value),
+            Condition::Off => server.config.bool_equals(self.setting, false),
         }
     }
 }

@@ -67,7 +67,7 @@ fn can_run(
         || observed.cluster_nodes().is_some_and(|nodes| nodes.myself().slots.contains(slot));
     let name = server.login.as_ref().and_then(|login| login.user.as_deref()).unwrap_or(DEFAULT_USER);
     let Some(user) = state.config.users.get(name) else { return false };
-    let mut selectors = user.permissions.all_selectors();
+    let mut selectors = user.permissions().all_selectors();
     let to_write = false;
     observed.is_primary()
         && has_slot

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use cachewright_model::{
-    AnyNode, Derivation, Model, NodeKind, ReadConfig, SecretSource, ServerConfig, Setting, SettingValue,
-};
+use cachewright_model::{AnyNode, Derivation, Model, NodeKind, SecretSource, ServerConfig, Setting};
 use cachewright_servers::names::{
     NAPI_IDS, RENAME_COMMAND, SSL_CA_CERT, SSL_CHAIN_CERT, SSL_KEY, TLS_CA_CERT_FILE, TLS_CERT_FILE,
     TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_CLIENT_KEY_FILE_PASS, TLS_KEY_FILE, TLS_KEY_FILE_PASS,
@@ -205,7 +203,7 @@ fn node_connect_options(
         // Verify the certificate against the server's address, not the tunnel's.
         tls: tls_clients.get(node)?.map(|client| client.with_default_name(&details.address.host)),
         renamed_commands: renamed_commands(node.setting(RENAME_COMMAND)),
-        has_napi_ids: node.option(NAPI_IDS).is_some(),
+        has_napi_ids: node.option_word(NAPI_IDS).is_some(),
         known_secrets: KnownSecrets::default(),
     })
 }
@@ -307,13 +305,9 @@ pub(super) fn tls_options(node: &AnyNode<'_>, access: &FleetAccess<'_>) -> Vec<S
 /// Turns a `rename-command` setting into a map from lowercase original name to new name.
 pub fn renamed_commands(setting: Option<&Setting>) -> BTreeMap<String, String> {
     let Some(setting) = setting else { return BTreeMap::new() };
-    let values = match &setting.value {
-        SettingValue::Values(values) => values.as_slice(),
-        SettingValue::Value(value) => std::slice::from_ref(value),
-        _ => &[],
-    };
+
     let mut renames = BTreeMap::new();
-    for value in values {
+    for value in setting.value.lines() {
         if let Value::Args(args) = value
             && let [original, new, ..] = &args[..]
         {
@@ -363,13 +357,13 @@ fn declared_tls<'m>(node: &AnyNode<'m>) -> Option<ServerTls<'m>> {
     if !node.client_uses_tls() {
         return None;
     }
-    let Some(config) = node.config() else {
+    let Some(config) = node.directives() else {
         // memcached has command-line options instead of a configuration file.
         return Some(ServerTls {
             server_name: None,
-            ca_cert_file: node.option(SSL_CA_CERT),
-            certificate: node.option(SSL_CHAIN_CERT),
-            key: node.option(SSL_KEY),
+            ca_cert_file: node.option_word(SSL_CA_CERT),
+            certificate: node.option_word(SSL_CHAIN_CERT),
+            key: node.option_word(SSL_KEY),
         });
     };
     // A managed service has no such settings, but its spec can name the authority.

@@ -2,7 +2,7 @@
 
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Login, Node, NodeKind, Setting, SettingValue, User};
+use cachewright_model::{AnyNode, ConfigValue, Deployment, Login, Node, NodeKind, Setting, User};
 use cachewright_servers::catalog::sentinel::behaviour;
 use cachewright_servers::names::REQUIREPASS;
 
@@ -145,14 +145,14 @@ fn password_of<'d>(deployment: &'d Deployment, node: &'d Node, name: &str) -> Op
     match user.and_then(User::plain_password) {
         Some(password) => Some(password),
         // `requirepass` is the password of the default user, and of no other.
-        None if name == DEFAULT_USER => secret(deployment.setting(node, REQUIREPASS)),
+        None if name == DEFAULT_USER => secret(node.config.setting(REQUIREPASS)),
         None => None,
     }
 }
 
 fn secret(setting: Option<&Setting>) -> Option<&SecretRef> {
     match &setting?.value {
-        SettingValue::Secret(reference) => Some(reference),
+        ConfigValue::Secret { reference: Some(reference), .. } => Some(reference),
         _ => None,
     }
 }

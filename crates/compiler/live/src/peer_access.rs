@@ -34,7 +34,7 @@ pub async fn read_peer_access(
     let users = &state.config.users;
     let name = server.login.as_ref().and_then(|login| login.user.as_deref()).unwrap_or(DEFAULT_USER);
     let may_run =
-        |command, sub| users.get(name).is_some_and(|user| user.permissions.allows(command, Some(sub)));
+        |command, sub| users.get(name).is_some_and(|user| user.permissions().allows(command, Some(sub)));
     let mut access = PeerAccess::default();
     if may_run("command", "info") {
         let reply =

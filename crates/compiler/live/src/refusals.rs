@@ -1,6 +1,5 @@
 //! Finds out from INFO and the settings why a server refuses writes.
 
-use cachewright_model::ReadConfig;
 use cachewright_servers::names::{DIR, MAXMEMORY, MIN_REPLICAS_TO_WRITE, STOP_WRITES_ON_BGSAVE_ERROR};
 
 use crate::{Observed, ServerState};

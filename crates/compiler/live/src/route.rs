@@ -76,7 +76,7 @@ impl ConnectionDetails {
 pub fn local_address(model: &Model, node: &AnyNode<'_>) -> Option<Address> {
     let declared = declared_address(model, node);
     let port = if node.only_socket().is_some() { 0 } else { declared.port };
-    Some(Address { host: node.local_address(model)?.to_owned(), port, ..declared })
+    Some(Address { host: node.local_address(model.host(node.host()))?.to_owned(), port, ..declared })
 }
 
 /// Whether a node runs on this machine. On any other, its `local` address may lead to another server.

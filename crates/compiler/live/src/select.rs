@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::closest_match;
 use cachewright_model::peers::same_host;
-use cachewright_model::{AnyNode, Deployment, Model};
+use cachewright_model::{AnyNode, Model};
 
 use crate::{Address, declared_address};
 
@@ -59,7 +59,7 @@ pub fn node_at<'m>(
         [node] => Ok(node),
         _ => Err(SelectError::Ambiguous {
             address: address.clone(),
-            nodes: candidates.iter().map(AnyNode::name).collect(),
+            nodes: candidates.iter().map(|node| node.name()).collect(),
         }),
     }
 }
@@ -88,7 +88,8 @@ pub fn nodes_with_sentinels<'m>(
     let sentinel_sets = model.sentinel_sets().filter(|sentinel_set| {
         model.monitored_deployments(sentinel_set).any(|(deployment, ..)| selectors.contains(&deployment.name))
     });
-    let selectors: Vec<String> = sentinel_sets.map(Deployment::dir_name).chain(selectors.to_vec()).collect();
+    let selectors: Vec<String> =
+        sentinel_sets.map(|deployment| deployment.dir_name()).chain(selectors.to_vec()).collect();
     nodes(model, &selectors)
 }
 
@@ -104,7 +105,7 @@ fn unknown_selector(selector: &str, known: &[String], all: &[AnyNode<'_>]) -> Se
             SelectError::Misspelled { selector: selector.to_owned(), suggestion: suggestion.to_owned() }
         }
         None => {
-            let mut groups: Vec<String> = all.iter().map(AnyNode::group_dir).collect();
+            let mut groups: Vec<String> = all.iter().map(|node| node.group_dir()).collect();
             groups.dedup();
             SelectError::NotFound { selector: selector.to_owned(), groups }
         }

@@ -38,7 +38,7 @@ impl UserShell {
     /// The command that gives a deployment its roles, members and slots. Without our units, it cannot use ssh.
     pub fn apply_roles(&self, deployment: &Deployment) -> String {
         let name = deployment.dir_name();
-        if deployment.platform().has_units() {
+        if deployment.platform.has_units() {
             self.cachewright("apply", &[&name])
         } else {
             self.cachewright("apply", &[&name, "--no-ssh"])

@@ -113,7 +113,7 @@ impl Deployment {
     /// One node for each host that takes turns at making the backups, in the order of the turns. Empty unless the
     /// deployment has backups and runs on hosts.
     pub fn backup_nodes(&self) -> Vec<&Node> {
-        if self.backup.is_none() || !self.platform().has_units() {
+        if self.backup.is_none() || !self.platform.has_units() {
             return Vec::new();
         }
         let mut hosts = BTreeSet::new();

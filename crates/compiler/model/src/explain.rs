@@ -1,5 +1,6 @@
 //! Traces a node's settings to their origins, for `cachewright explain NODE`. `cachewright-explain` prints the result.
 
+use crate::Server;
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::sentinel::{SentinelFacts, SentinelScope};
@@ -73,12 +74,10 @@ pub struct Explainer<'m> {
 impl<'m> Explainer<'m> {
     /// Every setting that is set in the spec or derived from it.
     pub fn all(&self) -> Vec<Explanation<'m>> {
-        let AnyNode { deployment, node } = self.node;
-        let plain = deployment.settings(node).map(|setting| self.explain_setting(setting));
-        let globals = deployment
-            .global_directives_for(node)
-            .into_iter()
-            .map(|setting| explain_sentinel_setting(setting, None));
+        let AnyNode { deployment, server: Server { node, .. } } = self.node;
+        let plain = node.config.list().map(|setting| self.explain_setting(setting));
+        let globals =
+            node.config.sentinel_directives().map(|setting| explain_sentinel_setting(setting, None));
         let per_primary = self.model.monitored_deployments(deployment).flat_map(|(_, _, monitor)| {
             monitor.settings.list().map(move |setting| explain_sentinel_setting(setting, Some(monitor)))
         });
@@ -91,7 +90,7 @@ impl<'m> Explainer<'m> {
     /// # Errors
     /// If the node's version has no such setting.
     pub fn setting(&self, name: &str) -> Result<Vec<Explanation<'m>>, NoSuchSetting> {
-        let AnyNode { deployment, node } = self.node;
+        let AnyNode { deployment, server: Server { node, .. } } = self.node;
         if deployment.is_sentinel()
             && let Some(explanations) = self.sentinel_directive(deployment, node, name)
         {
@@ -122,7 +121,7 @@ impl<'m> Explainer<'m> {
         let facts = directive
             .at(last_known_version(target))
             .ok_or(NoSuchSetting::NotInVersion { engine, versions })?;
-        let AnyNode { deployment, node } = self.node;
+        let AnyNode { deployment, server: Server { node, .. } } = self.node;
         let source = if deployment.is_server() && directive.name == REPLICAOF {
             SettingSource::ReplicaOf(deployment.initial_upstream(self.model, node))
         } else {
@@ -132,7 +131,7 @@ impl<'m> Explainer<'m> {
     }
 
     fn memcached_option(&self, node: &'m Node, name: &str) -> Result<Explanation<'m>, NoSuchSetting> {
-        if let Some(setting) = node.overrides.get(name) {
+        if let Some(setting) = node.config.settings.own.get(name) {
             return Ok(self.explain_setting(setting));
         }
         let engine = Engine::Memcached;
@@ -152,7 +151,7 @@ impl<'m> Explainer<'m> {
     fn sentinel_directive(
         &self,
         sentinel_set: &'m Deployment,
-        node: &Node,
+        node: &'m Node,
         name: &str,
     ) -> Option<Vec<Explanation<'m>>> {
         let target = &sentinel_set.target;
@@ -166,10 +165,7 @@ impl<'m> Explainer<'m> {
                 })
                 .collect()
         } else {
-            let globals = sentinel_set
-                .global_directives_for(node)
-                .into_iter()
-                .filter(|setting| setting.name == facts.name);
+            let globals = node.config.sentinel_directives().filter(|setting| setting.name == facts.name);
             globals.map(|setting| explain_sentinel_setting(setting, None)).collect()
         };
         if explanations.is_empty() {
@@ -192,10 +188,8 @@ impl<'m> Explainer<'m> {
         if let Some(setting) = monitor.settings.get(name) {
             return Some(explain_sentinel_setting(setting, Some(monitor)));
         }
-        let source = match (name, monitor.login(sentinel_set)) {
-            _ if deployment.invalid_settings.contains(name) => {
-                SettingSource::Invalid(monitor.settings.dropped_at(name))
-            }
+        let source = match (name, sentinel_set.login_for(monitor)) {
+            _ if deployment.is_unknown(&[name]) => SettingSource::Invalid(monitor.settings.dropped_at(name)),
             (MONITOR, _) => {
                 let node = deployment.initial_primary()?;
                 let primary = Spanned::new(self.replication_address(deployment, node), node.span);
@@ -227,12 +221,11 @@ impl<'m> Explainer<'m> {
 
     /// The source of a setting that the model lacks: either its value was dropped as invalid, or it was never set.
     fn invalid_or_unset(&self, name: &str, default: Option<&'static str>) -> SettingSource<'m> {
-        let AnyNode { deployment, node } = self.node;
-        if !deployment.invalid_settings.contains(name) {
+        let AnyNode { deployment, server: Server { node, .. } } = self.node;
+        if !deployment.is_unknown(&[name]) {
             return SettingSource::Unset { default };
         }
-        let tables = [&node.overrides, &*deployment.shared_settings, &deployment.global_directives];
-        SettingSource::Invalid(tables.into_iter().find_map(|settings| settings.dropped_at(name)))
+        SettingSource::Invalid(node.config.dropped_at(name))
     }
 
     fn replication_address(&self, deployment: &Deployment, node: &Node) -> (&'m str, u16) {

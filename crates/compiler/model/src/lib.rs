@@ -13,7 +13,7 @@
 //! use std::path::Path;
 //!
 //! use cachewright_diagnostic::Diagnostics;
-//! use cachewright_model::{ReadConfig, lower_layers, spec};
+//! use cachewright_model::{lower_layers, spec};
 //! use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 //!
 //! let text = r#"
@@ -34,7 +34,7 @@
 //! assert!(!diagnostics.has_errors());
 //!
 //! let sessions = &model.deployments[0];
-//! let config = sessions.config_for(&sessions.nodes[0]);
+//! let config = &sessions.nodes[0].config;
 //! assert_eq!(config.bytes(MAXMEMORY), Some(1 << 30));
 //! assert_eq!(config.enum_value(MAXMEMORY_POLICY), Some("noeviction"));
 //! ```
@@ -92,7 +92,7 @@ mod artifacts;
 mod backup;
 mod checked;
 mod checksum;
-mod effective_config;
+mod deployment;
 mod explain;
 pub mod failover;
 mod fingerprint;
@@ -102,22 +102,21 @@ mod library;
 mod listeners;
 mod lower;
 mod managed;
+mod model;
 mod origin;
 pub mod peers;
 pub mod placement;
 mod platform;
 mod proxy;
-mod read_config;
 pub mod runtime;
 mod secret;
+mod server;
 mod server_config;
 mod service;
-mod settings;
 pub mod sizing;
 pub mod spec;
 #[cfg(test)]
 mod testing;
-mod topology;
 mod unknown;
 pub mod users;
 
@@ -126,7 +125,8 @@ pub use self::artifacts::{CustomArtifact, CustomTemplates};
 pub use self::backup::{AccessKey, BACKUP_USER, Backup, BackupPolicy, REPOSITORY_USER, StatusKey};
 pub use self::checked::Checked;
 pub use self::checksum::sha256_hex;
-pub use self::effective_config::EffectiveConfig;
+pub use self::deployment::Deployment;
+pub(crate) use self::deployment::ShardMember;
 pub use self::explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
 pub use self::fingerprint::{Fingerprint, Fingerprints, KeyEdit};
 pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier, url_variable};
@@ -140,22 +140,22 @@ pub use self::managed::{
     CacheResource, ExistingCache, KeyEffect, Managed, OtherKey, ParameterFamily, Persistence, Property,
     PropertyEntry, PropertyValue, StatedParameters, WrittenParameter,
 };
+pub use self::model::Model;
 pub use self::origin::{Derivation, Origin};
+pub use self::peers::is_loopback;
 pub use self::placement::slots::SLOT_COUNT;
 pub use self::platform::{Advice, Capabilities};
 pub use self::proxy::{PROXY_USER, Proxy};
-pub use self::read_config::ReadConfig;
 pub use self::secret::{NoSecrets, Secret, SecretDamage, SecretOrigin, SecretSource};
+pub use self::server::{
+    Fleet, Host, HostId, Intent, Login, Monitor, Node, NodeId, NodeKind, Part, Server, ServerSet, Shard,
+    ShardId, SlotRange, Slots, Tls, Topology, sentinels_dir,
+};
 pub use self::server_config::{
-    ConfigEntry, ConfigValue, Differences, Module, ModuleDifference, NOT_REPORTED, PropertyDifference,
-    ServerConfig, SettingDifference, SettingKey, UnknownValue, ValueOrigin, compare, compare_modules,
-    hidden_directives, is_reported,
+    ConfigValue, Differences, Doubt, Doubts, Layered, Module, ModuleDifference, NOT_REPORTED,
+    PropertyDifference, ServerConfig, Setting, SettingDifference, SettingKey, Settings, UnknownValue,
+    compare, compare_modules, hidden_directives, is_reported, words_as_values,
 };
 pub use self::service::Service;
-pub use self::settings::{Setting, SettingValue, Settings};
-pub(crate) use self::topology::ShardMember;
-pub use self::topology::{
-    Deployment, Host, HostId, Login, Model, Monitor, Node, NodeId, NodeKind, Shard, ShardId, SlotRange,
-    Slots, Tls, Topology, User, is_loopback, sentinels_dir,
-};
 pub use self::unknown::{Unknown, UnknownScope};
+pub use self::users::User;

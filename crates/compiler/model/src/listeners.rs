@@ -7,7 +7,7 @@ use cachewright_servers::names::{BIND, LISTEN, PORT, TLS_CLUSTER, TLS_PORT, TLS_
 use cachewright_servers::value::{NO_TLS_PREFIX, Value};
 
 use crate::peers::same_host;
-use crate::{AnyNode, Model, ReadConfig, Setting, SettingValue, is_loopback};
+use crate::{ConfigValue, Host, Server, ServerConfig, Setting, is_loopback};
 
 /// Since this version, `bind` no longer sets the source address of connections (`bind-source-addr` does).
 pub const BIND_SOURCE_ADDR_SINCE: Version = Version::new(7, 0, 0);
@@ -72,32 +72,32 @@ pub fn is_wildcard(address: &str) -> bool {
     matches!(address, "*" | "0.0.0.0" | "::" | "::*")
 }
 
-impl<'m> AnyNode<'m> {
+impl<'m> Server<'m> {
     /// Its `bind`, or memcached's `listen`.
     pub fn listen_setting(&self) -> Option<&'m Setting> {
-        self.setting(if self.deployment.is_memcached() { LISTEN } else { BIND })
+        self.setting(if self.set.is_memcached() { LISTEN } else { BIND })
     }
 
     /// The entries of [`Self::listen_setting`]. Without any, it listens on all addresses.
     pub fn listen_addresses(&self) -> Vec<ListenAddress<'m>> {
         let Some(setting) = self.listen_setting() else { return Vec::new() };
-        if let SettingValue::Value(Value::Addresses(entries)) = &setting.value {
+        if let ConfigValue::Known(Value::Addresses(entries)) = &setting.value {
             return entries
                 .iter()
                 .filter_map(|entry| str::from_utf8(entry).ok())
                 .map(ListenAddress::from_bind)
                 .collect();
         }
-        setting.lines().iter().flatten().flat_map(|list| ListenAddress::from_list(list)).collect()
+        setting.text().into_iter().flat_map(ListenAddress::from_list).collect()
     }
 
     /// Where a client on its own host connects, if it does not listen on the address of that host: an IP address, or
     /// the path of its socket. Others may still reach it at the host's address, through NAT or by its name.
-    pub fn local_address(&self, model: &Model) -> Option<&'m str> {
+    pub fn local_address(&self, host: &Host) -> Option<&'m str> {
         if let Some(path) = self.only_socket() {
             return Some(path);
         }
-        let declared = model.machine_address(self.host());
+        let declared = host.machine_address();
         let mut addresses = self.listen_addresses();
         addresses.retain(|address| {
             !address.is_without_tls && address.port.is_none_or(|port| port == self.client_port())
@@ -130,7 +130,7 @@ pub struct Listeners {
 
 impl Listeners {
     /// `None` if the ports are unknown. A build without TLS has no TLS port.
-    pub fn from_config(config: &impl ReadConfig) -> Option<Self> {
+    pub fn from_config(config: &ServerConfig) -> Option<Self> {
         let plain_port: u16 = config.number_as(PORT)?;
         Some(Listeners {
             plain_port: Some(plain_port).filter(|port| *port != 0),

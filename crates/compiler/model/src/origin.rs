@@ -4,7 +4,7 @@ use cachewright_diagnostic::Span;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Origin {
-    /// The server's own default.
+    /// The default of the version, or of the managed service.
     Default,
     /// A profile's `config`, at the setting's key.
     Profile(Span),
@@ -14,17 +14,30 @@ pub enum Origin {
     Node(Span),
     /// Derived from the part of the spec at the span.
     Derived(Derivation, Span),
+    /// A line of the server's own files or a flag, at the setting's name, or a parameter of a managed service.
+    Written(Option<Span>),
+    /// A running server reports it.
+    Reported,
+    /// A running server reports it, and would need a line for it. The span names the server and the setting.
+    Running(Span),
 }
 
 impl Origin {
     pub fn span(self) -> Option<Span> {
         match self {
-            Origin::Default => None,
+            Origin::Default | Origin::Reported => None,
+            Origin::Written(span) => span,
             Origin::Profile(span)
+            | Origin::Running(span)
             | Origin::Deployment(span)
             | Origin::Node(span)
             | Origin::Derived(_, span) => Some(span),
         }
+    }
+
+    /// Whether the server's files have a line for it.
+    pub fn is_configured(self) -> bool {
+        !matches!(self, Origin::Default | Origin::Reported)
     }
 }
 

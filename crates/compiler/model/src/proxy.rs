@@ -36,7 +36,7 @@ impl Deployment {
             return None;
         }
         let table = self.spec.sentinel.as_ref()?.proxy.as_ref()?;
-        let ip: IpAddr = match (table.bind.map(|bind| bind.value), self.platform().has_containers()) {
+        let ip: IpAddr = match (table.bind.map(|bind| bind.value), self.platform.has_containers()) {
             (Some(ip), false) => ip,
             (None, false) => Ipv4Addr::LOCALHOST.into(),
             // The address of a container changes.
@@ -58,7 +58,7 @@ impl Model {
     /// Where clients reach the proxy of a deployment. On hosts, that is where it listens, which may be a wildcard.
     pub fn proxy_address(&self, deployment: &Deployment) -> Option<Address> {
         let proxy = deployment.proxy()?;
-        let capabilities = deployment.platform().capabilities();
+        let capabilities = deployment.platform.capabilities();
         let namespace = self.namespace.as_ref().map_or("", |name| name.as_str());
         let host = match capabilities.standalone_address.as_ref().or(capabilities.address.as_ref()) {
             Some(pattern) => pattern.replace("{node}", &proxy.name).replace("{namespace}", namespace),

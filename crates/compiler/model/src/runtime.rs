@@ -44,6 +44,8 @@ pub struct Runtime {
     pub operator_users_note: Option<&'static str>,
     /// Whether an operator or chart creates the pod. Its mounts, ports and probes are then unknown.
     pub is_managed: bool,
+    /// Whether some of its mounts, ports or probes could not be read.
+    pub is_partly_read: bool,
     pub workload: Option<Spanned<Workload>>,
     /// How many copies run from this declaration.
     pub replicas: Option<Spanned<u32>>,
@@ -228,7 +230,7 @@ impl Runtime {
     }
 
     pub fn has_known_mounts(&self) -> bool {
-        !self.is_image_only && !self.is_managed
+        !self.is_image_only && !self.is_managed && !self.is_partly_read
     }
 
     /// Whether no other program shares its ports and its loopback interface.

@@ -1,5 +1,6 @@
 //! Helpers for unit tests: small specs, and what lowering makes of them. The lint rules do not run here.
 
+use cachewright_servers::catalog::{Build, Engine, Modules, Target};
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, merge_duplicates};
@@ -40,4 +41,9 @@ pub(crate) fn decode_spec(text: &str) -> (Spec, Sources) {
     let spec = spec::decode(&layers, &mut diagnostics);
     assert!(diagnostics.is_empty(), "{diagnostics:?}\n{text}");
     (spec.unwrap(), layers.sources)
+}
+
+pub(crate) fn redis_target() -> Target {
+    let build = Build { tls: true, defrag: true, systemd: true, compression: false, modules: Modules::NONE };
+    Target::new(Engine::Redis, "7.2".parse().unwrap(), build)
 }

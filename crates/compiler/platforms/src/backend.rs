@@ -184,7 +184,7 @@ pub(crate) fn by_platform<'m>(
 ) -> Vec<(&'static dyn Backend, Vec<&'m Deployment>)> {
     let mut groups: BTreeMap<Platform, Vec<&Deployment>> = BTreeMap::new();
     for deployment in deployments {
-        groups.entry(deployment.platform()).or_default().push(deployment);
+        groups.entry(deployment.platform).or_default().push(deployment);
     }
     groups.into_iter().map(|(platform, deployments)| (backend(platform), deployments)).collect()
 }

@@ -5,7 +5,7 @@ use cachewright_diagnostic::escape::comment_text;
 use cachewright_diagnostic::{Diagnostic, builtin};
 use cachewright_model::access::{Authentication, authentication, default_user};
 use cachewright_model::spec::{Purpose, Seconds};
-use cachewright_model::{AnyNode, Backup, Deployment, Model, Node, REPOSITORY_USER, ReadConfig, Topology};
+use cachewright_model::{AnyNode, Backup, Deployment, Model, Node, REPOSITORY_USER, Topology};
 use cachewright_render::start_script::{Variables, assignments, flag, list};
 use cachewright_render::{
     BackupUnits, FileLocation, InstallPolicy, NodeLayout, Renderer, SecretLocation, SecretSlot,
@@ -76,7 +76,7 @@ fn variables(model: &Model, node: &AnyNode<'_>, backup: &Backup) -> Variables {
         ("is_queue", flag(is_queue)),
         ("members", list(deployment.nodes.iter().map(|member| member_address(model, deployment, member)))),
         ("client", client_binary(engine).to_owned()),
-        ("tls_options", list(tls_options(&deployment.config_for(node.node)))),
+        ("tls_options", list(tls_options(node))),
         ("server_settings", list(temporary_server_settings(node))),
     ];
     if node.platform().has_hosts() {
@@ -103,7 +103,7 @@ fn variables(model: &Model, node: &AnyNode<'_>, backup: &Backup) -> Variables {
 fn member_address(model: &Model, deployment: &Deployment, node: &Node) -> String {
     let mut host = model.host(node.host).address.as_str();
     if let Some(namespace) = &model.namespace
-        && deployment.platform().has_pods()
+        && deployment.platform.has_pods()
     {
         host = host.trim_suffix(&format!(".{}.svc", namespace.value));
     }
@@ -112,14 +112,14 @@ fn member_address(model: &Model, deployment: &Deployment, node: &Node) -> String
 
 /// What a server needs in order to load the snapshots of this node: as many databases, and the same modules.
 fn temporary_server_settings(node: &AnyNode<'_>) -> Vec<String> {
-    let config = node.deployment.config_for(node.node);
+    let config = &node.node.config;
     let databases = [DATABASES, CLUSTER_DATABASES].into_iter().filter_map(|name| config.number(name)).max();
     let mut lines = Vec::from_iter(databases.map(|count| format!("{DATABASES} {count}")));
     // Without this, a server loads a malformed value, and only crashes when a client reads it.
     if node.target().has_directive(SANITIZE_DUMP_PAYLOAD) {
         lines.push(format!("{SANITIZE_DUMP_PAYLOAD} yes"));
     }
-    for module in node.setting(LOADMODULE).iter().flat_map(|setting| setting.value.values()) {
+    for module in node.setting(LOADMODULE).iter().flat_map(|setting| setting.value.lines()) {
         // A line that cannot be written is skipped here. Rendering the node's redis.conf reports it.
         lines.extend(write_directive(LOADMODULE, &module.to_args()));
     }
@@ -194,8 +194,7 @@ pub(crate) fn check_secrets(model: &Model, deployment: &Deployment) -> Vec<Diagn
 }
 
 fn needs_login(deployment: &Deployment) -> bool {
-    let is_restricted =
-        default_user(deployment).is_some_and(|user| !deployment.permissions(user).allows("sync", None));
+    let is_restricted = default_user(deployment).is_some_and(|user| !user.permissions().allows("sync", None));
     is_restricted
         || deployment.nodes.iter().any(|node| authentication(deployment, node) != Authentication::NotRequired)
 }

@@ -38,7 +38,7 @@ struct BootstrapScript<'a> {
 
 /// Whether the deployment has this script. Behind Sentinel, start.sh gives the servers their first roles, if there is one.
 pub(crate) fn is_needed(deployment: &Deployment) -> bool {
-    let lacks_roles = deployment.is_monitored() && deployment.platform().has_plain_files();
+    let lacks_roles = deployment.is_monitored() && deployment.platform.has_plain_files();
     deployment.in_cluster() || (lacks_roles && deployment.has_replicas())
 }
 
@@ -104,7 +104,7 @@ fn cluster_arms(
             &[
                 ("name", &node.id.0),
                 ("host", &host.address.value),
-                ("port", &deployment.first_port(node).to_string()),
+                ("port", &node.first_port().to_string()),
                 ("meet_host", meet_host),
                 ("meet_port", &meet.port.to_string()),
                 ("meet_bus", &meet.bus_port.map_or_default(|port| port.to_string())),
@@ -125,7 +125,7 @@ fn set_arms(model: &Model, deployment: &Deployment) -> Result<String, RenderErro
             &[
                 ("name", &node.id.0),
                 ("host", host),
-                ("port", &deployment.first_port(node).to_string()),
+                ("port", &node.first_port().to_string()),
                 ("meet_host", host),
                 ("meet_port", &deployment.replication_port(node).to_string()),
             ],

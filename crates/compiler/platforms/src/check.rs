@@ -23,7 +23,7 @@ pub fn check(model: &Model) -> Vec<Diagnostic> {
             diagnostics.extend(backup::check(deployment));
             diagnostics.extend(backup::check_secrets(model, deployment));
             diagnostics.extend(proxy::check(model, deployment));
-            if model.knowledge.known.has(Fact::Rendered) && !deployment.platform().has_plain_files() {
+            if model.knowledge.known.has(Fact::Rendered) && !deployment.platform.has_plain_files() {
                 diagnostics.extend(files::check_other_platform(deployment));
             }
             found.extend(diagnostics.into_iter().map(|diagnostic| diagnostic.owned_by(deployment.owner())));
@@ -51,8 +51,8 @@ pub(crate) fn renamed_command(node: &AnyNode<'_>, commands: &[&str], users: &str
 /// Reports sentinels on another platform than their servers. The addresses of one platform mean nothing on another.
 fn sentinels(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
-    let server_platform = deployment.platform();
-    let sentinel_platform = model.sentinels_of(deployment)?.platform();
+    let server_platform = deployment.platform;
+    let sentinel_platform = model.sentinels_of(deployment)?.platform;
     if server_platform == sentinel_platform || server_platform.is_managed() || sentinel_platform.is_managed()
     {
         return None;

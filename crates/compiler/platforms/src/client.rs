@@ -1,7 +1,7 @@
 //! How the scripts connect to a server with `redis-cli`: in the same way as its replicas would.
 
+use cachewright_model::AnyNode;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{EffectiveConfig, ReadConfig};
 pub(crate) use cachewright_render::uses_tls;
 use cachewright_servers::names::{
     TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE,
@@ -16,13 +16,14 @@ const TLS_OPTIONS: [(&str, &[&str]); 4] = [
 ];
 
 /// The options of the client on the machine of this node. Empty without TLS.
-pub(crate) fn tls_options(config: &EffectiveConfig<'_>) -> Vec<String> {
-    if !uses_tls(config.deployment) {
+pub(crate) fn tls_options(node: &AnyNode<'_>) -> Vec<String> {
+    if !uses_tls(node.deployment) {
         return Vec::new();
     }
     let mut options = vec!["--tls".to_owned()];
     for (option, settings) in TLS_OPTIONS {
-        if let Some(path) = settings.iter().filter_map(|name| config.text(name)).find(|path| !path.is_empty())
+        if let Some(path) =
+            settings.iter().filter_map(|name| node.config.text(name)).find(|path| !path.is_empty())
         {
             options.extend([option.to_owned(), path.to_owned()]);
         }

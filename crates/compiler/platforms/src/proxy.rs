@@ -44,8 +44,8 @@ pub(crate) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     if let Some(sentinels) = model.sentinels_of(deployment)
         && sentinels.user(PROXY_USER).is_none()
         && sentinels.nodes.iter().any(|node| {
-            node.overrides.get(REQUIREPASS).is_some()
-                || [USER, ACLFILE].iter().any(|name| sentinels.setting(node, name).is_some())
+            node.config.setting(REQUIREPASS).is_some()
+                || [USER, ACLFILE].iter().any(|name| node.config.setting(name).is_some())
         })
     {
         let reason = format!("it has no login on {sentinels}, whose logins are written by hand");
@@ -59,7 +59,7 @@ pub(crate) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     let first = AnyNode::new(deployment, &deployment.nodes[0]);
     if inputs.identity.is_some()
         && [TLS_KEY_FILE_PASS, TLS_CLIENT_KEY_FILE_PASS].iter().any(|name| first.setting(name).is_some())
-        && deployment.platform().has_containers()
+        && deployment.platform.has_containers()
     {
         let reason = "HAProxy cannot read a key that has a password".to_owned();
         refuse(

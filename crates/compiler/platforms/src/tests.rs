@@ -3,6 +3,11 @@
 //! Most start from `shop_model`, and edit the model directly. That skips the lint rules, so the renderer also gets
 //! values that `check` would reject.
 
+use cachewright_model::ServerConfig;
+use cachewright_model::ServerSet;
+use cachewright_model::SettingKey;
+use cachewright_model::spec::DeploymentSpec;
+use cachewright_model::users::{AclDialect, Password};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -10,9 +15,8 @@ use std::sync::Arc;
 use cachewright_diagnostic::{Diagnostics, Span, Spanned};
 use cachewright_model::spec::{FileReader, SecretRef, Spec, UserPassword};
 use cachewright_model::{
-    Checked, Deployment, Derivation, HostId, Login, Model, Node, NodeId, NodeKind, Origin, Secret,
-    SecretSource, Setting, SettingValue, Settings, Shard, ShardId, SlotRange, Slots, Topology, User, lower,
-    spec,
+    Checked, ConfigValue, Deployment, Derivation, HostId, Login, Model, Node, NodeId, NodeKind, Origin,
+    Secret, SecretSource, Setting, Settings, Shard, ShardId, SlotRange, Slots, Topology, User, lower, spec,
 };
 use cachewright_render::{
     Artifact, Bytes, MANIFEST, RenderErrorKind, RenderOptions, password_index, sha256_hex,
@@ -103,33 +107,26 @@ fn env(name: &str) -> SecretRef {
     SecretRef::Env(name.into())
 }
 
-/// A redis.conf setting, with its directive from the catalog.
-fn setting(engine: Engine, name: &str, value: SettingValue) -> Setting {
-    Setting {
-        name: name.into(),
-        directive: catalog::directive(engine, name),
-        value,
-        origin: Origin::Derived(Derivation::Topology, Span::default()),
-        value_span: None,
-        line_spans: Vec::new(),
-        overridden: Vec::new(),
-    }
+/// A redis.conf setting.
+fn setting(target: &Target, name: &str, value: ConfigValue) -> Setting {
+    let origin = Origin::Derived(Derivation::Topology, Span::default());
+    Setting::new(&SettingKey::setting(target, name), target, value, origin)
 }
 
-fn text(value: &str) -> SettingValue {
-    SettingValue::Value(Value::Text(value.into()))
+fn text(value: &str) -> ConfigValue {
+    ConfigValue::Known(Value::Text(value.into()))
 }
 
 /// `passwords` are the names of environment variables.
-fn user(name: &str, passwords: &[&str], rules: &str) -> User {
-    let passwords =
-        passwords.iter().map(|name| spanned(UserPassword { secret: env(name), hashed: false })).collect();
-    User::new(
-        spanned(name.into()),
-        passwords,
-        read_rules(rules).without_spans().into_iter().map(spanned).collect(),
-        None,
-    )
+fn user(target: &Target, name: &str, passwords: &[&str], rules: &str) -> User {
+    let passwords = passwords.iter().map(|name| Password {
+        reference: Some(UserPassword { secret: env(name), hashed: false }),
+        hash: None,
+        span: Span::default(),
+    });
+    let rules = read_rules(rules).without_spans().into_iter().map(spanned).collect();
+    let dialect = AclDialect::new(target.catalog, target.versions.first, None);
+    User::new(spanned(name.into()), passwords.collect(), rules, None, dialect)
 }
 
 fn slots(first: u16, last: u16) -> SlotRange {
@@ -152,33 +149,35 @@ fn make_cluster(deployment: &mut Deployment) {
             shard(2, 2, 1, vec![slots(8001, 8999), slots(9001, 16383)]),
         ],
     };
+    let target = deployment.target;
     let mut shared = Settings::clone(&deployment.shared_settings);
-    shared.set(setting(Engine::Redis, "cluster-enabled", SettingValue::Value(Value::Bool(true))));
-    deployment.shared_settings = Arc::new(shared);
-    deployment.nodes[1].overrides.set(setting(
-        Engine::Redis,
+    shared.set(setting(&target, "cluster-enabled", ConfigValue::Known(Value::Bool(true))));
+    deployment.share_settings(shared);
+    deployment.nodes[1].config.settings.own.set(setting(
+        &target,
         "cluster-announce-bus-port",
-        SettingValue::Value(Value::Integer(20000)),
+        ConfigValue::Known(Value::Integer(20000)),
     ));
 }
 
 /// A setting of Sentinel or memcached, with at most one argument.
-fn option(name: &str, value: Option<&str>) -> Setting {
-    raw_setting(name, SettingValue::Lines(vec![value.into_iter().map(Into::into).collect()]))
+fn worded(key: &SettingKey, target: &Target, value: Option<&str>) -> Setting {
+    Setting::from_words(key, target, vec![value.into_iter().map(Into::into).collect()], Origin::Default)
 }
 
-/// A setting without a directive from the catalog.
-fn raw_setting(name: &str, value: SettingValue) -> Setting {
-    let name = name.into();
-    Setting {
-        name,
-        directive: None,
-        value,
-        origin: Origin::Default,
-        value_span: None,
-        line_spans: Vec::new(),
-        overridden: Vec::new(),
-    }
+/// A deployment with the one node `a`.
+fn with_node(kind: NodeKind, name: &str, target: Target, port: u16, spec: DeploymentSpec) -> Deployment {
+    let mut set = ServerSet::new(kind, spanned(name.into()), target, Span::default());
+    let config = ServerConfig::new(kind, target);
+    set.nodes.push(Node {
+        id: NodeId("a".into()),
+        host: HostId(0),
+        span: Span::default(),
+        port,
+        config,
+        runtime: None,
+    });
+    Deployment::new(set, spec)
 }
 
 fn settings<const N: usize>(all: [Setting; N]) -> Settings {
@@ -190,33 +189,28 @@ fn settings<const N: usize>(all: [Setting; N]) -> Settings {
 }
 
 fn sentinel_set(spec: &Spec, target: Target) -> Deployment {
-    let mut shared = Settings::default();
-    shared.set(setting(Engine::Redis, "port", SettingValue::Value(Value::Integer(26379))));
-    let mut overrides = Settings::default();
-    overrides.set(setting(Engine::Redis, "dir", text("/var/lib/sentinel main")));
-    Deployment {
-        shared_settings: Arc::new(shared),
-        global_directives: settings([
-            option("resolve-hostnames", Some("yes")),
-            option("announce-hostnames", Some("no")),
-            raw_setting("sentinel-pass", SettingValue::Secret(env("PEERS"))),
-        ]),
-        global_overrides: [(NodeId("a".into()), settings([option("announce-hostnames", Some("yes"))]))]
-            .into(),
-        nodes: vec![Node {
-            id: NodeId("a".into()),
-            host: HostId(0),
-            span: Span::default(),
-            port: 26379,
-            overrides,
-        }],
-        auth: Some(Login {
-            user: Some(spanned("sentinel".into())),
-            password: spanned(env("SENTINEL_PASSWORD")),
-        }),
-        spec: Arc::new(spec.sentinels.get("main").unwrap().value.clone().into()),
-        ..Deployment::new(NodeKind::Sentinel, spanned("main".into()), target, Span::default())
-    }
+    let record = spec.sentinels.get("main").unwrap().value.clone().into();
+    let mut set = with_node(NodeKind::Sentinel, "main", target, 26379, record);
+    set.share_settings(settings([setting(&target, "port", ConfigValue::Known(Value::Integer(26379)))]));
+    set.auth =
+        Some(Login { user: Some(spanned("sentinel".into())), password: spanned(env("SENTINEL_PASSWORD")) });
+
+    let key = |name| SettingKey::sentinel(&target, name, None);
+    let config = &mut set.nodes[0].config;
+    config.settings.own.set(setting(&target, "dir", text("/var/lib/sentinel main")));
+    let directives = config.sentinel_directives_mut();
+    directives.shared = Arc::new(settings([
+        worded(&key("resolve-hostnames"), &target, Some("yes")),
+        worded(&key("announce-hostnames"), &target, Some("no")),
+        Setting::new(
+            &key("sentinel-pass"),
+            &target,
+            ConfigValue::from_reference(env("PEERS")),
+            Origin::Default,
+        ),
+    ]));
+    directives.own.set(worded(&key("announce-hostnames"), &target, Some("yes")));
+    set
 }
 
 fn memcached(spec: &Spec) -> Deployment {
@@ -229,28 +223,22 @@ fn memcached(spec: &Spec) -> Deployment {
         modules: catalog::Modules::NONE,
     };
     let target = Target::new(Engine::Memcached, versions, build);
-    Deployment {
-        nodes: vec![Node {
-            id: NodeId("a".into()),
-            host: HostId(0),
-            span: Span::default(),
-            port: 11211,
-            overrides: settings([
-                option("port", Some("11211")),
-                option("memory-limit", Some("1024")),
-                option("listen", Some("10.0.1.11")),
-                option("D", Some(":")),
-                option("verbose", Some("2")),
-                option("disable-cas", None),
-                option("ext_path", Some("/data/x:5G")),
-                option("ext_page_size", Some("8")),
-                option("no_lru_crawler", None),
-                option("hash_algorithm", Some("murmur3")),
-            ]),
-        }],
-        spec: Arc::new(spec.memcached.get("fragments").unwrap().value.clone().into()),
-        ..Deployment::new(NodeKind::Memcached, spanned("fragments".into()), target, Span::default())
-    }
+    let record = spec.memcached.get("fragments").unwrap().value.clone().into();
+    let mut pool = with_node(NodeKind::Memcached, "fragments", target, 11211, record);
+    let option = |name, value| worded(&SettingKey::setting(&target, name), &target, value);
+    pool.nodes[0].config.settings.own = settings([
+        option("port", Some("11211")),
+        option("memory-limit", Some("1024")),
+        option("listen", Some("10.0.1.11")),
+        option("D", Some(":")),
+        option("verbose", Some("2")),
+        option("disable-cas", None),
+        option("ext_path", Some("/data/x:5G")),
+        option("ext_page_size", Some("8")),
+        option("no_lru_crawler", None),
+        option("hash_algorithm", Some("murmur3")),
+    ]);
+    pool
 }
 
 /// A model with every kind of deployment: `SHOP`, with its users, shards, sentinels and memcached filled in by hand.
@@ -260,15 +248,20 @@ fn shop_model() -> Model {
         match deployment.name.value.as_str() {
             "catalog" => make_cluster(deployment),
             "sessions" => {
-                deployment.users = vec![
+                let target = deployment.target;
+                let option = |name, value| {
+                    worded(&SettingKey::sentinel(&target, name, Some("sessions")), &target, value)
+                };
+                deployment.users = Arc::new([
                     user(
+                        &target,
                         "app",
                         &["NEW_PASSWORD", "OLD_PASSWORD"],
                         "on ~session:* +@read +@write -@dangerous",
                     ),
-                    user("default", &[], "off"),
-                    user("replica", &["REPLICA_PASSWORD"], "on +psync +replconf +ping"),
-                ];
+                    user(&target, "default", &[], "off"),
+                    user(&target, "replica", &["REPLICA_PASSWORD"], "on +psync +replconf +ping"),
+                ]);
                 let Topology::Sentinel { monitor, .. } = &mut deployment.topology else { panic!() };
                 monitor.settings = settings([
                     option("parallel-syncs", Some("2")),
@@ -279,7 +272,7 @@ fn shop_model() -> Model {
         }
     }
     let target = model.servers().find(|deployment| deployment.name.value == "sessions").unwrap().target;
-    model.deployments.retain(Deployment::is_server);
+    model.deployments.retain(|deployment| deployment.is_server());
     model.deployments.extend([sentinel_set(&spec, target), memcached(&spec)]);
     model
 }
@@ -352,7 +345,7 @@ fn output_does_not_depend_on_model_order() {
     let mut model = shop_model();
     model.deployments.reverse();
     for deployment in &mut model.deployments {
-        deployment.users.reverse();
+        Arc::make_mut(&mut deployment.users).reverse();
         if let Topology::Cluster { shards } = &mut deployment.topology {
             shards.reverse();
         }
@@ -436,10 +429,12 @@ fn conf_files_parse_back_to_the_model() {
     for deployment in model.servers() {
         for node in &deployment.nodes {
             let mut expected: Vec<(String, Vec<Vec<u8>>)> = Vec::new();
-            for setting in deployment.settings(node) {
+            for setting in node.config.list() {
                 let lines = match &setting.value {
-                    SettingValue::Value(value) => value.to_lines(),
-                    SettingValue::Secret(secret) => vec![vec![NamedSecrets.get(secret).unwrap().0]],
+                    ConfigValue::Known(value) => value.to_lines(),
+                    ConfigValue::Secret { reference: Some(secret), .. } => {
+                        vec![vec![NamedSecrets.get(secret).unwrap().0]]
+                    }
                     _ => panic!("{}", setting.name),
                 };
                 expected.extend(lines.into_iter().map(|args| (setting.name.clone(), args)));
@@ -526,7 +521,12 @@ fn redis_6_0_rejects_a_password_that_needs_quotes() {
     let sessions = sessions_mut(&mut model);
     sessions.target.versions = "6.0.16".parse().unwrap();
     sessions.nodes.truncate(1);
-    sessions.nodes[0].overrides.set(setting(Engine::Redis, "requirepass", SettingValue::Secret(env("ALL"))));
+    let target = sessions.target;
+    sessions.nodes[0].config.settings.own.set(setting(
+        &target,
+        "requirepass",
+        ConfigValue::from_reference(env("ALL")),
+    ));
     let options = RenderOptions { secrets: Some(&FixedSecret(b"a b")), ..RenderOptions::default() };
     let errors = |model| {
         let errors = render_all(&checked(model), &options).unwrap_err();
@@ -543,10 +543,16 @@ fn redis_6_0_rejects_a_password_that_needs_quotes() {
 fn deployment_credentials_override_those_of_the_sentinel_set() {
     let mut model = shop_model();
     let sessions = sessions_mut(&mut model);
+    let target = sessions.target;
     let Topology::Sentinel { monitor, .. } = &mut sessions.topology else { panic!() };
-    let own = SettingValue::Secret(env("OWN"));
-    monitor.settings.set(option("auth-user", Some("someone")));
-    monitor.settings.set(raw_setting("auth-pass", own));
+    let key = |name| SettingKey::sentinel(&target, name, Some("sessions"));
+    monitor.settings.set(worded(&key("auth-user"), &target, Some("someone")));
+    monitor.settings.set(Setting::new(
+        &key("auth-pass"),
+        &target,
+        ConfigValue::from_reference(env("OWN")),
+        Origin::Default,
+    ));
     let artifacts = render_all(
         &checked(model),
         &RenderOptions { secrets: Some(&NamedSecrets), ..RenderOptions::default() },
@@ -609,13 +615,15 @@ fn roles_are_skipped_and_literal_secrets_rejected() {
     let mut model = shop_model();
     let sessions = sessions_mut(&mut model);
     let args = Value::Args(vec![b"10.0.0.1".to_vec(), b"6379".to_vec()]);
-    sessions.nodes[0].overrides.set(setting(Engine::Redis, "replicaof", SettingValue::Value(args)));
+    let target = sessions.target;
+    sessions.nodes[0].config.settings.own.set(setting(&target, "replicaof", ConfigValue::Known(args)));
     let bytes =
         files(model.clone()).into_iter().find(|file| file.path == "sessions/a/redis.conf").unwrap().bytes;
     assert!(!String::from_utf8(bytes.to_vec()).unwrap().contains("replicaof"));
 
     let sessions = sessions_mut(&mut model);
-    sessions.nodes[0].overrides.set(setting(Engine::Redis, "requirepass", text("hunter2")));
+    let target = sessions.target;
+    sessions.nodes[0].config.settings.own.set(setting(&target, "requirepass", text("hunter2")));
     let errors = render_all(&checked(model), &RenderOptions::default()).unwrap_err();
     assert_eq!(errors.len(), 1);
     assert!(!format!("{errors:?} {}", errors[0]).contains("hunter2"));

@@ -1,7 +1,7 @@
 //! Addresses and ports at which nodes are reached: by clients, by each other, on the cluster bus.
 
 use cachewright_model::peers::Address;
-use cachewright_model::{Deployment, Model, Node, SettingValue};
+use cachewright_model::{ConfigValue, Deployment, Model, Node};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::names::{
     CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT,
@@ -23,18 +23,18 @@ pub fn uses_tls(deployment: &Deployment) -> bool {
 }
 
 /// The value of a port setting; `None` if it is unset, zero or out of range.
-pub fn port_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<u16> {
-    deployment.setting(node, name)?.port()
+pub fn port_setting(node: &Node, name: &str) -> Option<u16> {
+    node.config.setting(name)?.port()
 }
 
 /// The value of a string setting; `None` if it is unset or empty.
-pub fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<String> {
-    first_arg_text(&deployment.setting(node, name)?.value)
+pub fn text_setting(node: &Node, name: &str) -> Option<String> {
+    first_arg_text(&node.config.setting(name)?.value)
 }
 
 /// The first argument of a value, unless it is empty or not UTF-8.
-pub(super) fn first_arg_text(value: &SettingValue) -> Option<String> {
-    let SettingValue::Value(value) = value else { return None };
+pub(super) fn first_arg_text(value: &ConfigValue) -> Option<String> {
+    let ConfigValue::Known(value) = value else { return None };
     let args = value.to_args();
     let text = String::from_utf8(args.first()?.clone()).ok()?;
     (!text.is_empty()).then_some(text)
@@ -42,8 +42,8 @@ pub(super) fn first_arg_text(value: &SettingValue) -> Option<String> {
 
 /// The address under which its primary and its sentinels know a replica.
 pub fn replica_address(model: &Model, deployment: &Deployment, node: &Node) -> Address {
-    let host = text_setting(deployment, node, REPLICA_ANNOUNCE_IP);
-    let port = port_setting(deployment, node, REPLICA_ANNOUNCE_PORT);
+    let host = text_setting(node, REPLICA_ANNOUNCE_IP);
+    let port = port_setting(node, REPLICA_ANNOUNCE_PORT);
     Address {
         host: host.unwrap_or_else(|| model.host(node.host).address.value.clone()),
         port: port.unwrap_or_else(|| deployment.replication_port(node)),
@@ -53,7 +53,7 @@ pub fn replica_address(model: &Model, deployment: &Deployment, node: &Node) -> A
 /// On a node with a plaintext and a TLS port, the one that replication does not use.
 pub(super) fn non_replication_port(deployment: &Deployment, node: &Node) -> Option<u16> {
     let replication_port = deployment.replication_port(node);
-    let ports = [Some(node.port), port_setting(deployment, node, TLS_PORT)];
+    let ports = [Some(node.port), port_setting(node, TLS_PORT)];
     ports.into_iter().flatten().find(|port| *port != replication_port)
 }
 
@@ -77,7 +77,7 @@ impl MeetAddress {
 /// The address at which other cluster nodes reach `node`. The `cluster-announce-*` settings take precedence. If the bus
 /// uses TLS, its default port is based on the TLS port (`clusterInit` in cluster.c).
 pub fn meet_address(deployment: &Deployment, node: &Node) -> MeetAddress {
-    let setting = |name| port_setting(deployment, node, name);
+    let setting = |name| port_setting(node, name);
     let tls = deployment.tls.is_some_and(|tls| tls.cluster_bus);
     let listening = if tls { setting(TLS_PORT).unwrap_or(node.port) } else { node.port };
     let announced = setting(if tls { CLUSTER_ANNOUNCE_TLS_PORT } else { CLUSTER_ANNOUNCE_PORT });
@@ -89,7 +89,7 @@ pub fn meet_address(deployment: &Deployment, node: &Node) -> MeetAddress {
         .or_else(|| setting(CLUSTER_PORT))
         .or_else(|| base.checked_add(BUS_PORT_OFFSET));
     MeetAddress {
-        address: text_setting(deployment, node, CLUSTER_ANNOUNCE_IP),
+        address: text_setting(node, CLUSTER_ANNOUNCE_IP),
         port,
         // `CLUSTER MEET` needs the bus port only if it does not follow from the announced port.
         bus_port: bus.filter(|bus| port.checked_add(BUS_PORT_OFFSET) != Some(*bus)),

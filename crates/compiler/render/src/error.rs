@@ -56,10 +56,8 @@ impl RenderError {
         let mut nodes =
             deployment.nodes.iter().filter(|node| self.node.as_ref().is_none_or(|id| *id == node.id));
         let setting = nodes.find_map(|node| match name.strip_prefix("sentinel ") {
-            Some(name) => {
-                deployment.global_directives_for(node).into_iter().find(|setting| setting.name == name)
-            }
-            None => deployment.setting(node, name),
+            Some(name) => node.config.sentinel_directives().find(|setting| setting.name == name),
+            None => node.config.setting(name),
         })?;
         setting.origin.span()
     }

@@ -2,7 +2,7 @@
 
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Model, Monitor, ReadConfig, Setting, Topology, User};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, Setting, Topology, User};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
     DOWN_AFTER_MILLISECONDS, REPLICA_ANNOUNCE_IP, REPLICA_READ_ONLY, REPLICAOF, REQUIREPASS,
@@ -59,7 +59,7 @@ pub(super) fn unit_logs_in(node: &AnyNode<'_>) -> bool {
 
 fn is_lossless_behind_sentinel(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
     let takes_writes_as_replica =
-        node.config().is_some_and(|config| config.bool_equals(REPLICA_READ_ONLY, false));
+        node.directives().is_some_and(|config| config.bool_equals(REPLICA_READ_ONLY, false));
     node.target().versions.first >= FIRST_WITH_FAILOVER
         && node.first_renamed(&WATCHED_COMMANDS).is_none()
         && !takes_writes_as_replica
@@ -72,7 +72,7 @@ pub fn may_seem_down(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
     let down_after = monitor
         .settings
         .get(DOWN_AFTER_MILLISECONDS)
-        .and_then(|setting| setting.first_arg()?.parse::<u64>().ok());
+        .and_then(|setting| setting.first_word()?.parse::<u64>().ok());
     node.target().versions.first < FIRST_WITHOUT_BLOCK
         && node.deployment.tls.is_some_and(|tls| tls.replication)
         && down_after.is_some_and(|timeout| timeout < SAFE_DOWN_AFTER)
@@ -87,8 +87,7 @@ pub(super) fn variables(model: &Model, node: &AnyNode<'_>, admin: Option<&User>)
         // A failover needs both the quorum and a majority of all sentinels.
         let majority = model.sentinels_of(deployment).map_or(0, |set| set.nodes.len()) / 2 + 1;
         let votes = majority.max(usize::try_from(monitor.quorum.value).unwrap_or(0));
-        let announced =
-            text_setting(deployment, node.node, REPLICA_ANNOUNCE_IP).filter(|host| !host.is_empty());
+        let announced = text_setting(node.node, REPLICA_ANNOUNCE_IP).filter(|host| !host.is_empty());
         variables.extend([
             ("announced", announced.unwrap_or_else(|| model.host(node.host()).address.value.clone())),
             ("votes", votes.to_string()),

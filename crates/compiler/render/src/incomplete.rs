@@ -15,7 +15,7 @@ pub const START_GUARD: &str =
 
 /// [`START_GUARD`], if a node of this deployment needs it. `secrets` are those of its configuration file.
 pub(super) fn start_guard(deployment: &Deployment, secrets: &[SecretSlot]) -> Option<&'static str> {
-    let platform = deployment.platform();
+    let platform = deployment.platform;
     // The file of a container has no `bind`, so on a host it would listen on all addresses.
     let is_incomplete = platform.has_containers()
         || secrets.iter().any(|slot| !slot.filled)

@@ -1,7 +1,7 @@
 //! Files for other tools: Prometheus, Grafana, and coding assistants.
 
 use cachewright_model::spec::{McpSpec, Purpose, SecretRef};
-use cachewright_model::{AnyNode, Deployment, Model, NodeKind, ReadConfig, StatusKey};
+use cachewright_model::{AnyNode, Deployment, Model, NodeKind, StatusKey};
 use cachewright_servers::names::{APPENDONLY, MAXCLIENTS, MAXMEMORY_POLICY, MIN_REPLICAS_MAX_LAG};
 use serde_json::{Value, json};
 
@@ -68,12 +68,17 @@ fn scrape_target(model: &Model, node: &AnyNode<'_>) -> Value {
 
 /// What the alerts of a deployment depend on.
 fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
-    let nodes = || deployment.configs();
+    let nodes = || deployment.servers();
     let has_policy = |prefix| {
-        nodes().any(|node| node.enum_value(MAXMEMORY_POLICY).is_some_and(|policy| policy.starts_with(prefix)))
+        nodes().any(|node| {
+            node.config.enum_value(MAXMEMORY_POLICY).is_some_and(|policy| policy.starts_with(prefix))
+        })
     };
     let min_positive = |name| {
-        nodes().filter_map(|node| i64::try_from(node.number(name)?).ok()).filter(|number| *number > 0).min()
+        nodes()
+            .filter_map(|node| i64::try_from(node.config.number(name)?).ok())
+            .filter(|number| *number > 0)
+            .min()
     };
     // A replica is a node whose initial primary is another node.
     let replicas = (0..deployment.nodes.len())
@@ -94,8 +99,8 @@ fn alert_parameters(model: &Model, deployment: &Deployment) -> Value {
         "name": deployment.name.value,
         "never_evicts": has_policy("noeviction"),
         "evicts_only_expiring": has_policy("volatile"),
-        "persists": nodes().any(|node| node.persists() == Some(true)),
-        "has_aof": nodes().all(|node| node.bool_equals(APPENDONLY, true)),
+        "persists": nodes().any(|node| node.config.persists() == Some(true)),
+        "has_aof": nodes().all(|node| node.config.bool_equals(APPENDONLY, true)),
         "is_durable": deployment.spec.purpose.is_some_and(|purpose| purpose.value != Purpose::Cache),
         "cluster": deployment.in_cluster(),
         "max_clients": min_positive(MAXCLIENTS).unwrap_or(DEFAULT_MAX_CLIENTS),

@@ -26,14 +26,19 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
 
 /// `None` if the option is not set, or has no value.
 pub fn option_value<'m>(node: &'m Node, name: &str) -> Option<&'m str> {
-    node.overrides.get(name)?.first_arg()
+    node.config.settings.own.get(name)?.first_word()
 }
 
 /// The command line: one argument per option, sorted by name. Extended (`-o`) options share one argument, which
 /// comes last.
 pub fn arguments(node: &Node) -> Result<Vec<String>, RenderErrorKind> {
-    let mut options: Vec<_> =
-        node.overrides.arguments().map(|(name, value)| (name, value, catalog::option(name))).collect();
+    let mut options: Vec<_> = node
+        .config
+        .settings
+        .own
+        .arguments()
+        .map(|(name, value)| (name, value, catalog::option(name)))
+        .collect();
     // Both sorts are stable, and move the matching options to the front.
     options.sort_by_key(|(_, _, option)| !option.is_some_and(must_come_first));
     // `no_modern` comes first, because it would undo the options before it (`NO_MODERN` in memcached.c).

@@ -1,9 +1,8 @@
 //! The directories that a node writes to, and the paths that it must be able to read.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{
-    AnyNode, Backup, Deployment, EffectiveConfig, Model, Node, ReadConfig, Service, Setting, SettingValue,
-};
+use cachewright_model::users::Password;
+use cachewright_model::{AnyNode, Backup, Deployment, Model, Node, ServerConfig, Service, Setting};
 use cachewright_servers::names::{
     ACLFILE, CLUSTER_CONFIG_FILE, DIR, EXT_PATH, LOGFILE, MEMORY_FILE, PIDFILE, UNIX_SOCKET, UNIXSOCKET,
 };
@@ -14,27 +13,28 @@ use super::unit_dirs::{DataDir, UnitDirs, parent};
 
 /// The directories for the node's systemd unit. Fails if a unit file cannot represent one of the paths.
 pub fn node_dirs(model: &Model, node: &AnyNode<'_>) -> Result<UnitDirs, Unrepresentable> {
-    // Only memcached has no `config`.
-    let Some(config) = node.config() else { return memcached_dirs(node.deployment, node.node) };
-    server_dirs(&config, readable_paths(model, node))
+    if node.set.is_memcached() {
+        return memcached_dirs(node.deployment, node.node);
+    }
+    server_dirs(node, readable_paths(model, node))
 }
 
 /// The directories that the node writes to, and that systemd does not create.
 pub fn required_dirs(node: &AnyNode<'_>) -> Vec<String> {
-    let dirs = match node.config() {
+    let dirs = match node.directives() {
         // What a server only reads is not among them.
-        Some(config) => server_dirs(&config, Vec::new()),
+        Some(_) => server_dirs(node, Vec::new()),
         None => memcached_dirs(node.deployment, node.node),
     };
     // Rendering the unit reports a path that it cannot represent.
     dirs.map_or_else(|_| Vec::new(), |dirs| dirs.required)
 }
 
-fn server_dirs(config: &EffectiveConfig<'_>, read: Vec<String>) -> Result<UnitDirs, Unrepresentable> {
+fn server_dirs(node: &AnyNode<'_>, read: Vec<String>) -> Result<UnitDirs, Unrepresentable> {
+    let config = node.config;
     // systemd starts services in `/`.
     let path = config.text(DIR).unwrap_or("/");
-    let data =
-        if config.deployment.spec.shares_data_dir() { DataDir::Shared(path) } else { DataDir::Own(path) };
+    let data = if node.set.shares_data_dir { DataDir::Shared(path) } else { DataDir::Own(path) };
     UnitDirs::new(Some(data), writable_dirs(config), read)
 }
 
@@ -48,7 +48,7 @@ pub fn backup_dirs(model: &Model, node: &AnyNode<'_>, backup: &Backup) -> Result
 }
 
 fn memcached_dirs(deployment: &Deployment, node: &Node) -> Result<UnitDirs, Unrepresentable> {
-    let values = node.overrides.arguments().filter_map(|(_, value)| value);
+    let values = node.config.settings.own.arguments().filter_map(|(_, value)| value);
     let read_paths =
         values.filter(|value| value.starts_with('/')).chain([deployment.service.binary.as_str()]);
     UnitDirs::new(None, memcached_written_dirs(node), read_paths.map(str::to_owned))
@@ -56,7 +56,7 @@ fn memcached_dirs(deployment: &Deployment, node: &Node) -> Result<UnitDirs, Unre
 
 /// Directories that memcached writes to. `ext_path` has the form `PATH:SIZE[:…]`.
 fn memcached_written_dirs(node: &Node) -> Vec<String> {
-    let files = node.overrides.arguments().filter_map(|(name, value)| match name {
+    let files = node.config.settings.own.arguments().filter_map(|(name, value)| match name {
         PIDFILE | UNIX_SOCKET | MEMORY_FILE => value,
         EXT_PATH => value?.split(':').next(),
         _ => None,
@@ -65,7 +65,7 @@ fn memcached_written_dirs(node: &Node) -> Vec<String> {
 }
 
 /// The directories that the server writes to, apart from its data directory.
-fn writable_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
+fn writable_dirs(server: &ServerConfig) -> Vec<String> {
     let files = [LOGFILE, PIDFILE, UNIXSOCKET, ACLFILE, CLUSTER_CONFIG_FILE];
     files.iter().filter_map(|name| server.text(name)).map(parent).collect()
 }
@@ -73,10 +73,9 @@ fn writable_dirs(server: &EffectiveConfig<'_>) -> Vec<String> {
 /// Every secret that a node reads: in its settings, of its users, and those that a sentinel logs in with.
 pub fn secrets<'m>(model: &'m Model, deployment: &'m Deployment, node: &'m Node) -> Vec<&'m SecretRef> {
     let monitored = model.monitored_deployments(deployment).flat_map(|(.., monitor)| monitor.settings.list());
-    let node_settings = deployment.settings(node).chain(deployment.global_directives_for(node));
+    let node_settings = node.config.list().chain(node.config.sentinel_directives());
     let settings = node_settings.chain(monitored).filter_map(Setting::secret);
-    let passwords =
-        deployment.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
+    let passwords = deployment.users.iter().flat_map(|user| &user.passwords).filter_map(Password::secret);
     let login = deployment.auth.as_ref().map(|login| &login.password.value);
     settings.chain(login).chain(passwords).collect()
 }
@@ -85,7 +84,7 @@ pub fn secrets<'m>(model: &'m Model, deployment: &'m Deployment, node: &'m Node)
 fn readable_paths(model: &Model, node: &AnyNode<'_>) -> Vec<String> {
     let Service { binary, install_dir, .. } = node.service();
     let mut paths = vec![binary.clone(), install_dir.clone()];
-    for setting in node.config().iter().flat_map(EffectiveConfig::settings) {
+    for setting in node.directives().into_iter().flat_map(ServerConfig::list) {
         collect_paths(setting, &mut paths);
     }
     let secrets = secrets(model, node.deployment, node.node);
@@ -95,13 +94,14 @@ fn readable_paths(model: &Model, node: &AnyNode<'_>) -> Vec<String> {
 
 /// Collects the absolute paths in the value of a setting.
 fn collect_paths(setting: &Setting, paths: &mut Vec<String>) {
-    let values = match &setting.value {
-        SettingValue::Value(value) => std::slice::from_ref(value),
-        SettingValue::Values(values) => values,
-        SettingValue::Secret(secret) => return paths.extend(secret_file(secret).map(str::to_owned)),
-        SettingValue::Lines(_) => return,
-    };
-    for value in values {
+    if let Some(secret) = setting.secret() {
+        return paths.extend(secret_file(secret).map(str::to_owned));
+    }
+    // Settings that are not directives of redis.conf name no file that the server opens for itself.
+    if !setting.words.is_empty() {
+        return;
+    }
+    for value in setting.value.lines() {
         let words = match value {
             Value::Text(text) => std::slice::from_ref(text),
             Value::Args(args) => args,

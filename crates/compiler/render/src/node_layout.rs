@@ -4,9 +4,10 @@
 //! This module also has what else they must agree on: the unit's type, its limit on open files, and the
 //! [`start_stamp`] that tells whether the node needs a restart.
 
+use cachewright_model::Server;
 use std::collections::BTreeSet;
 
-use cachewright_model::{AnyNode, EffectiveConfig, Model, Node, NodeKind, ReadConfig, Service, Setting};
+use cachewright_model::{AnyNode, Model, Node, NodeKind, ServerConfig, Service, Setting};
 use cachewright_servers::catalog::{Version, memcached};
 use cachewright_servers::names::{
     AUTH_FILE, DAEMONIZE, DIR, ENABLE_SASL, INCLUDE, LOADMODULE, LOGFILE, MAXCLIENTS, NAPI_IDS, PROTOCOL,
@@ -120,7 +121,7 @@ pub(super) fn conf_file(node: &AnyNode<'_>) -> &'static str {
 /// `None` for memcached.
 fn data_dir(node: &AnyNode<'_>) -> Option<String> {
     // systemd starts services in `/`.
-    Some(normalize("/", node.config()?.text(DIR).unwrap_or("/")))
+    Some(normalize("/", node.directives()?.text(DIR).unwrap_or("/")))
 }
 
 /// The files that must exist before a node starts, such as certificates and modules.
@@ -165,17 +166,17 @@ pub fn certificate_dirs(node: &AnyNode<'_>) -> BTreeSet<String> {
 /// The path in a directive, or in an option of memcached. None of these has a default.
 fn path_setting<'m>(node: &AnyNode<'m>, name: &str) -> Option<&'m str> {
     let setting = node.setting(name)?;
-    match node.config() {
+    match node.directives() {
         Some(config) => config.text(name),
-        None => setting.first_arg(),
+        None => setting.first_word(),
     }
 }
 
 /// The files that `loadmodule` names. Empty for a container: its modules are in its image, and must not be mounted.
 fn module_paths(node: &AnyNode<'_>) -> Vec<String> {
     let lines = match node.setting(LOADMODULE) {
-        Some(setting) if node.platform().has_hosts() => setting.value.values(),
-        _ => Vec::new(),
+        Some(setting) if node.platform().has_hosts() => setting.value.lines(),
+        _ => &[],
     };
     lines.iter().filter_map(|line| String::from_utf8(line.to_args().into_iter().next()?).ok()).collect()
 }
@@ -186,10 +187,10 @@ fn module_paths(node: &AnyNode<'_>) -> Vec<String> {
 pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
     let Service { user, group, binary, .. } = node.service();
     let mut lines = vec![format!("{user} {group:?} {binary}")];
-    let AnyNode { deployment, node } = *node;
+    let AnyNode { deployment, server: Server { node, .. } } = *node;
     match deployment.kind {
         NodeKind::Server => {
-            let settings = deployment.settings(node);
+            let settings = node.config.list();
             let unreported =
                 settings.filter(|setting| !setting.is_reported(deployment.kind, &deployment.target));
             lines.extend(unreported.map(stamp_line));
@@ -200,9 +201,7 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
         }
         // For a sentinel, every setting counts, including those for the deployments that it monitors.
         NodeKind::Sentinel => {
-            lines.extend(
-                deployment.settings(node).chain(deployment.global_directives_for(node)).map(stamp_line),
-            );
+            lines.extend(node.config.list().chain(node.config.sentinel_directives()).map(stamp_line));
             if let Some(login) = &deployment.auth {
                 lines.push(format!("{:?} {}", login.user.as_deref(), login.password.value));
             }
@@ -214,7 +213,7 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
         NodeKind::Memcached => {
             // Leave out the options that `apply` can change without a restart.
             let is_manageable = is_manageable_memcached(node);
-            for setting in node.overrides.list() {
+            for setting in node.config.settings.own.list() {
                 if !(is_manageable && is_runtime_option(setting, deployment.target.versions.last)) {
                     lines.push(stamp_line(setting));
                 }
@@ -225,13 +224,13 @@ pub fn start_stamp(model: &Model, node: &AnyNode<'_>) -> String {
 }
 
 fn stamp_line(setting: &Setting) -> String {
-    format!("{} {}", setting.name, setting.value)
+    format!("{} {}", setting.name, setting.spelling())
 }
 
 /// Whether `apply` can read and change the settings of this memcached while it runs. Some options may prevent that.
 fn is_manageable_memcached(node: &Node) -> bool {
-    [ENABLE_SASL, NAPI_IDS, UNIX_SOCKET].iter().all(|name| node.overrides.get(name).is_none())
-        && node.overrides.get(PROTOCOL).and_then(Setting::first_arg) != Some("binary")
+    [ENABLE_SASL, NAPI_IDS, UNIX_SOCKET].iter().all(|name| node.config.settings.own.get(name).is_none())
+        && node.config.setting(PROTOCOL).and_then(Setting::first_word) != Some("binary")
 }
 
 /// Whether a running memcached both reports this option and lets a command change it.
@@ -242,12 +241,13 @@ fn is_runtime_option(setting: &Setting, version: Version) -> bool {
 
 /// The limit on open files that a server needs to serve `maxclients` clients.
 pub fn client_files(node: &AnyNode<'_>) -> u64 {
-    let clients = node.config().and_then(|config| number_setting(&config, MAXCLIENTS)).unwrap_or_default();
+    let clients =
+        node.directives().and_then(|config| number_setting(&config, MAXCLIENTS)).unwrap_or_default();
     (clients + Service::RESERVED_FDS).max(Service::MIN_OPEN_FILES)
 }
 
 /// Whether `logfile` names standard output or error. Under systemd, these are sockets, which cannot be opened by name.
-pub(super) fn logs_to_standard_stream(config: &EffectiveConfig<'_>) -> bool {
+pub(super) fn logs_to_standard_stream(config: &ServerConfig) -> bool {
     matches!(config.text(LOGFILE), Some("/dev/stdout" | "/dev/stderr" | "/proc/self/fd/1" | "/dev/fd/1"))
 }
 
@@ -257,7 +257,7 @@ fn unit_name(kind: &str, name: &str, port: u16) -> String {
 }
 
 /// The effective value of a numeric setting.
-pub fn number_setting(server: &EffectiveConfig<'_>, name: &str) -> Option<u64> {
+pub fn number_setting(server: &ServerConfig, name: &str) -> Option<u64> {
     server.number(name).and_then(|number| u64::try_from(number).ok())
 }
 
@@ -265,9 +265,9 @@ pub fn number_setting(server: &EffectiveConfig<'_>, name: &str) -> Option<u64> {
 ///
 /// A server notifies systemd only if it is configured and built to, and then does not daemonize
 /// (`redisIsSupervised` and `main` in server.c).
-pub fn service_type(server: &EffectiveConfig<'_>) -> &'static str {
+pub fn service_type(server: &ServerConfig) -> &'static str {
     let supervised = server.has_flag(SUPERVISED, "systemd") || server.has_flag(SUPERVISED, "auto");
-    if supervised && server.deployment.target.build.systemd {
+    if supervised && server.target.build.systemd {
         "notify"
     } else if server.bool_equals(DAEMONIZE, true) {
         "forking"

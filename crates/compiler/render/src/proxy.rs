@@ -5,9 +5,7 @@ use std::fmt::Write as _;
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{
-    AnyNode, Checked, Deployment, Model, Node, PROXY_USER, Proxy, ReadConfig, Setting, Topology,
-};
+use cachewright_model::{AnyNode, Checked, Deployment, Model, Node, PROXY_USER, Proxy, Setting, Topology};
 use cachewright_servers::names::{
     REQUIREPASS, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE,
     TLS_CLIENT_KEY_FILE, TLS_KEY_FILE,
@@ -45,7 +43,7 @@ impl<'m> ProxyInputs<'m> {
         };
 
         // The checks connect as a replica would, so they use the files of a server, also for the sentinels.
-        let config = deployment.config_for(deployment.nodes.first()?);
+        let config = &deployment.nodes.first()?.config;
         let first_path = |names: [&'static str; 2]| {
             let mut paths = names.into_iter().filter_map(|name| Some((name, config.text(name)?.to_owned())));
             paths.find(|(_, path)| !path.is_empty())
@@ -54,7 +52,7 @@ impl<'m> ProxyInputs<'m> {
         let mut identity = None;
         for checked in [deployment, sentinels].into_iter().filter(|checked| uses_tls(checked)) {
             authority = first_path([TLS_CA_CERT_FILE, TLS_CA_CERT_DIR]);
-            if checked.nodes.iter().any(|node| checked.config_for(node).has_flag(TLS_AUTH_CLIENTS, "yes"))
+            if checked.nodes.iter().any(|node| node.config.has_flag(TLS_AUTH_CLIENTS, "yes"))
                 && let Some((_, certificate)) = first_path([TLS_CLIENT_CERT_FILE, TLS_CERT_FILE])
                 && let Some((_, key)) = first_path([TLS_CLIENT_KEY_FILE, TLS_KEY_FILE])
             {
@@ -168,7 +166,7 @@ impl<'a> CheckedNode<'a> {
         let mut host = declared.ip().map_or_else(|| escape(&declared.address), |ip| ip.to_string());
         let mut domain = "";
         // Like the servers, a pod stays in its own namespace: see container-namespace.sh. HAProxy has no search path.
-        if deployment.platform().has_pods()
+        if deployment.platform.has_pods()
             && let Some(namespace) = &model.namespace
         {
             host = host.replace(&format!(".{}.svc", namespace.value), ".${CACHEWRIGHT_NAMESPACE}.svc");
@@ -217,7 +215,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
         SecretRef::Env(_) => Variable { name, file: None },
         SecretRef::File(path) => Variable { name, file: Some(escape(path)) },
     });
-    let has_containers = deployment.platform().has_containers();
+    let has_containers = deployment.platform.has_containers();
     let context = Context {
         deployment: &comment_text(&deployment.name),
         has_containers,

@@ -83,7 +83,7 @@ impl<'a> Renderer<'a> {
 
     /// Adds the files of a deployment's nodes that every platform needs, such as redis.conf and users.acl.
     pub fn add_node_files(&mut self, deployment: &'a Deployment) {
-        self.set_platform(deployment.platform());
+        self.set_platform(deployment.platform);
         match deployment.kind {
             NodeKind::Server => {
                 server_conf::emit(self, deployment);

@@ -6,7 +6,7 @@
 //! that it replicates with.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, Topology};
+use cachewright_model::{AnyNode, Model, NodeKind, Topology};
 use cachewright_servers::names::{ENABLE_SASL, ENABLE_SSL, PROTOCOL};
 
 use super::artifact::{Artifact, InstallPolicy, SCRIPT_MODE, WORLD_READABLE_MODE};
@@ -129,7 +129,7 @@ pub fn of_node(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
 /// Whether the unit or the container of a memcached loads a renewed certificate. The command for that is only in the text protocol.
 pub fn memcached_reloads(node: &AnyNode<'_>) -> bool {
     let is_binary = node.setting(ENABLE_SASL).is_some()
-        || node.setting(PROTOCOL).is_some_and(|protocol| protocol.first_arg() == Some("binary"));
+        || node.setting(PROTOCOL).is_some_and(|protocol| protocol.first_word() == Some("binary"));
     let runs_scripts = node.platform().has_units() || node.platform().has_containers();
     runs_scripts && node.setting(ENABLE_SSL).is_some() && !is_binary
 }
@@ -138,7 +138,7 @@ pub fn memcached_reloads(node: &AnyNode<'_>) -> bool {
 pub(super) fn start_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     let is_on_host = !node.platform().has_containers();
     let mut parts = secret_parts(model, node);
-    let may_persist = node.config().and_then(|config| config.persists()) != Some(false);
+    let may_persist = node.directives().and_then(|config| config.persists()) != Some(false);
     // A server may find data files at its start if it saves them, if it gets a snapshot from a peer, or if an earlier
     // server left some on its host.
     let may_have_data =

@@ -72,12 +72,12 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a Deployment) {
     let name = comment_text(&set.name);
     for sentinel in &set.nodes {
         let location = FileLocation { node: Some(&sentinel.id), ..all_nodes };
-        let (overrides, errors) = render_block(&sentinel.overrides, options);
+        let (overrides, errors) = render_block(&sentinel.config.settings.own, options);
         for error in errors {
             renderer.add_error(location, error);
         }
         let (directives, mut secrets) = shared.render_with(&overrides);
-        let global = match global_lines(options, set, sentinel) {
+        let global = match global_lines(options, sentinel) {
             Ok(lines) => lines,
             Err(error) => {
                 renderer.add_error(location, error);
@@ -124,13 +124,9 @@ fn monitored_by<'m>(
 }
 
 /// The `sentinel` lines that are not about a single deployment.
-fn global_lines(
-    options: WriteOptions<'_>,
-    set: &Deployment,
-    sentinel: &Node,
-) -> Result<SentinelLines, RenderErrorKind> {
+fn global_lines(options: WriteOptions<'_>, sentinel: &Node) -> Result<SentinelLines, RenderErrorKind> {
     let mut lines = SentinelLines::default();
-    for setting in set.global_directives_for(sentinel) {
+    for setting in sentinel.config.sentinel_directives() {
         lines.push_setting(options, setting, None)?;
     }
     Ok(lines)
@@ -159,7 +155,7 @@ fn monitor_section(
     }
     // Settings of the deployment override the credentials of the sentinel set.
     let is_overridden = |option: &str| monitor.settings.get(option).is_some();
-    if let Some(login) = monitor.login(set) {
+    if let Some(login) = set.login_for(monitor) {
         if !is_overridden(AUTH_USER)
             && let Some(user) = &login.user
         {

@@ -34,10 +34,10 @@ impl SentinelLines {
             return self.push_secret(options, &prefix, secret);
         }
         // Skip an empty global setting: that is its default, and Sentinel could not rewrite it without quotes.
-        if name.is_none() && setting.lines() == [[""]] {
+        if name.is_none() && *setting.words == [[""]] {
             return Ok(());
         }
-        for args in setting.lines() {
+        for args in &setting.words {
             let words: Vec<&str> = prefix.iter().copied().chain(args.iter().map(String::as_str)).collect();
             self.push_args(&words)?;
         }

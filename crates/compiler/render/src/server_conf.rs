@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{Deployment, Model, Node, Origin, Secret, Setting, SettingValue, Settings};
+use cachewright_model::{Deployment, Model, Node, Origin, Secret, Setting, Settings};
 use cachewright_servers::catalog::{DirectiveGroup, Engine, SettingOwner, Target, Version};
 use cachewright_servers::names::{REPLICAOF, REQUIREPASS};
 use cachewright_servers::text::Unrepresentable;
@@ -48,7 +48,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
     let admin = deployment.admin();
     for (node, peers) in &start_script::nodes_with_peers(deployment) {
         let location = FileLocation { dir, node: Some(&node.id), file };
-        let (mut overrides, mut errors) = render_block(&node.overrides, options);
+        let (mut overrides, mut errors) = render_block(&node.config.settings.own, options);
         if options.is_plain {
             errors.extend(add_first_role(&mut overrides, renderer.model, deployment, node).err());
         }
@@ -114,7 +114,7 @@ fn add_first_role(
 }
 
 pub(super) fn install_policy(deployment: &Deployment) -> InstallPolicy {
-    if !deployment.platform().has_plain_files() {
+    if !deployment.platform.has_plain_files() {
         InstallPolicy::Merge
     } else if deployment.has_roles_in_files() {
         // A failover saves the roles in these files.
@@ -143,7 +143,7 @@ impl<'a> WriteOptions<'a> {
         WriteOptions {
             resolver: renderer.secret_resolver,
             rewrite_quoting: RewriteQuoting::for_target(&deployment.target),
-            is_plain: deployment.platform().has_plain_files(),
+            is_plain: deployment.platform.has_plain_files(),
         }
     }
 
@@ -241,13 +241,13 @@ fn write_setting(
     if matches!(setting.origin, Origin::Node(_)) {
         push_comment(text, "Set for this node alone.");
     }
-    let lines = match &setting.value {
-        SettingValue::Secret(reference) => return write_secret(text, name, reference, options),
-        SettingValue::Value(value) => value.to_lines(),
-        SettingValue::Values(values) => values.iter().flat_map(Value::to_lines).collect(),
-        SettingValue::Lines(lines) => {
-            lines.iter().map(|args| args.iter().map(|arg| arg.clone().into_bytes()).collect()).collect()
-        }
+    if let Some(reference) = setting.secret() {
+        return write_secret(text, name, reference, options);
+    }
+    let lines: Vec<Vec<Vec<u8>>> = if setting.words.is_empty() {
+        setting.value.lines().iter().flat_map(Value::to_lines).collect()
+    } else {
+        setting.words.iter().map(|args| args.iter().map(|arg| arg.clone().into_bytes()).collect()).collect()
     };
     // An empty value is not a secret: it disables the password.
     if setting.is_secret() && lines.iter().flatten().any(|arg| !arg.is_empty()) {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Model, Node, ReadConfig, Topology, User};
+use cachewright_model::{AnyNode, Deployment, Model, Node, Topology, User};
 use cachewright_servers::catalog::directive;
 use cachewright_servers::names::{
     ACLFILE, APPENDDIRNAME, DIR, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE, TLS_AUTH_CLIENTS,
@@ -87,7 +87,7 @@ fn vars_file(
     kind_variables: Variables,
     slots: &[SecretSlot],
 ) -> Result<String, RenderErrorKind> {
-    let config = node.config();
+    let config = node.directives();
     let rewrite = RewriteQuoting::for_target(node.target());
     let mut common = vec![
         ("parts", scripts::names(&scripts::start_parts(renderer.model, node))),
@@ -220,9 +220,9 @@ fn slots_with_user_passwords(slots: &[SecretSlot], users: &[User], filled: bool)
     let mut users: Vec<&User> = users.iter().collect();
     users.sort_by_key(|user| user.name.value.as_str());
     let passwords = users.into_iter().flat_map(|user| {
-        user.passwords.iter().map(move |password| SecretSlot {
+        user.password_references().map(move |password| SecretSlot {
             reference: password.value.secret.clone(),
-            location: SecretLocation::for_password(&user.name.value, &password.value),
+            location: SecretLocation::for_password(&user.name.value, password.value),
             filled,
         })
     });
@@ -238,7 +238,7 @@ fn server_variables(
 ) -> Variables {
     let target = &deployment.target;
     let primary = initial_primary(deployment);
-    let setting = |name| text_setting(deployment, node, name).unwrap_or_default();
+    let setting = |name| text_setting(node, name).unwrap_or_default();
     let facts = |name| directive(target.engine, name)?.at(target.versions.first);
     let kind = match (&deployment.topology, primary) {
         (Topology::Cluster { .. }, _) => "cluster",
@@ -249,7 +249,7 @@ fn server_variables(
     };
     let replicates_from = primary.filter(|primary| primary.id != node.id);
     let any_peer_may_save = peers.iter().any(|peer| {
-        AnyNode::new(deployment, peer).config().and_then(|config| config.persists()) != Some(false)
+        AnyNode::new(deployment, peer).directives().and_then(|config| config.persists()) != Some(false)
     });
     let is_cache = deployment.is_cache_node(node);
     let mut variables = Variables::new();
@@ -287,13 +287,13 @@ fn server_variables(
 
 fn sentinel_variables(renderer: &Renderer<'_>, set: &Deployment, sentinel: &Node) -> Variables {
     let path = |name| {
-        set.setting(sentinel, name).and_then(|setting| first_arg_text(&setting.value)).unwrap_or_default()
+        sentinel.config.setting(name).and_then(|setting| first_arg_text(&setting.value)).unwrap_or_default()
     };
     let monitored = renderer.model.monitored_deployments(set).map(|(deployment, ..)| deployment);
     let others = set.nodes.iter().filter(|other| other.id != sentinel.id);
     let index = set.nodes.iter().take_while(|other| other.id != sentinel.id).count();
     let asks_for_certificate = |(deployment, ..): (&Deployment, _, _)| {
-        let is_checked = |node| !deployment.config_for(node).has_flag(TLS_AUTH_CLIENTS, "no");
+        let is_checked = |node: &Node| !node.config.has_flag(TLS_AUTH_CLIENTS, "no");
         deployment.tls.is_some_and(|tls| tls.replication) && deployment.nodes.iter().any(is_checked)
     };
     vec![
@@ -320,7 +320,7 @@ fn port_moves<'d>(renderer: &Renderer<'_>, deployments: impl IntoIterator<Item =
         for node in &deployment.nodes {
             let host = renderer.model.host(node.host).address.value.as_str();
             // Others may know the server by its host's address or by the one that it announces.
-            let announced = text_setting(deployment, node, REPLICA_ANNOUNCE_IP);
+            let announced = text_setting(node, REPLICA_ANNOUNCE_IP);
             let announced = announced.as_deref().filter(|address| *address != host);
             for address in std::iter::once(host).chain(announced) {
                 let old = non_replication_port(deployment, node);

@@ -19,7 +19,7 @@ use super::secret::SecretResolver;
 
 /// Adds the same file for every node, if the deployment declares users.
 pub(super) fn emit(renderer: &mut Renderer<'_>, deployment: &Deployment) {
-    if deployment.users.is_empty() || deployment.platform().has_plain_files() {
+    if deployment.users.is_empty() || deployment.platform.has_plain_files() {
         return;
     }
     let dir = deployment.dir_name();
@@ -73,7 +73,7 @@ fn push_user_line(
     push_directive(text, USER, &args)
         .map_err(|cause| RenderErrorKind::unrepresentable(format!("user {}", user.name.value), cause))?;
     if !resolver.has_source() {
-        for password in &user.passwords {
+        for password in user.password_references() {
             text.extend([if password.hashed { " #" } else { " >" }, &placeholder(&password.secret)]);
         }
     }
@@ -93,8 +93,8 @@ fn sorted_users(deployment: &Deployment) -> Vec<&User> {
 fn line(user: &User, resolver: SecretResolver<'_>) -> Result<(Vec<u8>, Vec<SecretSlot>), RenderErrorKind> {
     let mut slots = Vec::new();
     let mut hashes = Vec::new();
-    for password in &user.passwords {
-        let password = &password.value;
+    for password in user.password_references() {
+        let password = password.value;
         let location = SecretLocation::for_password(&user.name.value, password);
         let (secret, slot) = resolver.resolve(&password.secret, location)?;
         if let Some(secret) = secret {

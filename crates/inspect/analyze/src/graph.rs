@@ -145,7 +145,7 @@ fn render(graph: &Graph<'_>, format: GraphFormat) -> String {
 /// Lays out the nodes of a spec, with the hosts grouped by zone.
 fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
     let all: Vec<AnyNode<'_>> = AnyNode::all(model).collect();
-    let mut hosts: Vec<HostId> = all.iter().map(AnyNode::host).collect();
+    let mut hosts: Vec<HostId> = all.iter().map(|node| node.host()).collect();
     hosts.sort_by_key(|id| (model.host(*id).zone(), *id));
     hosts.dedup();
     let column = |id: HostId| hosts.iter().position(|other| *other == id).unwrap_or(0);

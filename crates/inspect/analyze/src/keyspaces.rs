@@ -146,7 +146,7 @@ fn contains(model: &Model, deployment: &Deployment, measured: &MeasuredNode<'_>)
     // The URL is seen from this machine.
     let here = Endpoint::at(NodeKind::Server, "localhost", Vec::new());
     let mut nodes = deployment.nodes.iter().map(|node| AnyNode::new(deployment, node));
-    nodes.any(|node| Endpoint::from_node(model, &node).is_at(&here, &address))
+    nodes.any(|node| Endpoint::from_node(model.host(node.host()), &node).is_at(&here, &address))
 }
 
 /// Converts a pattern to the `key` of a keyspace: `user:{*}:*` becomes `user:{{id}}:{id2}`, and `{mail}` becomes

@@ -16,7 +16,7 @@ use cachewright_live::{
     is_listening, read_backup_status, read_peer_access, run_concurrently, start_hot_key_tracking,
 };
 use cachewright_model::peers::{Endpoint, is_host};
-use cachewright_model::{AnyNode, Keyspace, Model, ReadConfig};
+use cachewright_model::{AnyNode, Keyspace, Model};
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE, PORT};
 
 use crate::established::hands_out_loopback;
@@ -71,7 +71,7 @@ pub fn endpoints<'m>(
             spec: Some((model, *node)),
             keyspaces,
             connection_details: ConnectionDetails::new(model, node, access),
-            endpoint: Endpoint::from_node(model, node),
+            endpoint: Endpoint::from_node(model.host(node.host()), &node),
             place: Place::new(model, node, access),
             connect_options,
             may_lack_sentinels: false,
@@ -198,7 +198,9 @@ fn announced_addresses(node: &MeasuredNode<'_>, all: &[MeasuredNode<'_>]) -> Vec
         let Some(line) = view.all().iter().find(|line| line.id == myself.id) else { continue };
         let host = match asked.config().and_then(|config| config.enum_value(CLUSTER_PREFERRED_ENDPOINT_TYPE))
         {
-            Some("hostname") => node.config().and_then(|config| config.text(CLUSTER_ANNOUNCE_HOSTNAME)),
+            Some("hostname") => {
+                node.config().and_then(|config| config.text(CLUSTER_ANNOUNCE_HOSTNAME)).map(str::to_owned)
+            }
             // Clients then keep the host that they have asked.
             Some("unknown-endpoint") => Some(asked.connection.address.host.clone()),
             _ => Some(line.host.clone()),

@@ -12,7 +12,7 @@ use cachewright_live::{
     RequestError, SampledKey, ServerState, Usage,
 };
 use cachewright_model::peers::Endpoint;
-use cachewright_model::{AnyNode, Deployment, Keyspace, ReadConfig, ServerConfig, Slots};
+use cachewright_model::{AnyNode, Deployment, Keyspace, ServerConfig, Slots};
 use cachewright_render::client_binary;
 use cachewright_servers::names::{MAXCLIENTS, TLS_AUTH_CLIENTS, TLS_CLIENT_CERT_FILE, TLS_REPLICATION};
 use cachewright_servers::text::shell::quote;
@@ -335,7 +335,7 @@ impl MeasuredNode<'_> {
         setting: &str,
         title: impl Into<String>,
     ) -> Diagnostic {
-        let span = self.spec_node.and_then(|declared| match declared.config() {
+        let span = self.spec_node.and_then(|declared| match declared.directives() {
             Some(config) => config.span(setting),
             None => declared.setting(setting)?.origin.span(),
         });
@@ -467,7 +467,7 @@ impl MeasuredNode<'_> {
 
     /// Whether the spec says that all its data can be computed again.
     pub(super) fn is_cache(&self) -> bool {
-        self.deployment().is_some_and(Deployment::is_cache)
+        self.deployment().is_some_and(|deployment| deployment.is_cache())
     }
 }
 

@@ -1,11 +1,12 @@
 //! Withholds a suggested setting if writing it into the spec would make `check` report a new error or warning.
 
+use cachewright_model::SettingKey;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Level, Literal, Suggestion};
 use cachewright_lint::{apply_lints, check};
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, Model, Origin, Setting, SettingValue};
+use cachewright_model::{AnyNode, ConfigValue, Model, Origin, Setting};
 use cachewright_servers::value::validate_directive;
 
 use super::NodeAnalysis;
@@ -39,32 +40,26 @@ fn conflict(model: &Model, node: AnyNode<'_>, name: &str, value: &Literal, today
         Literal::Lines(_) => return None,
     };
     let deployment = node.deployment;
-    let (name, directive, value) = if deployment.is_server() {
-        let (directive, name) = deployment.lookup_directive(name)?;
+    let target = &deployment.target;
+    let key = SettingKey::setting(target, name);
+    let origin = Origin::Deployment(node.group_name().span);
+    let setting = if deployment.is_server() {
+        let (directive, _) = deployment.lookup_directive(name)?;
         let validation = validate_directive(directive, &[argument], &deployment.target);
         let Some(value) = validation.value() else {
             return Some("this server version does not start with the new value".to_owned());
         };
-        (name, Some(directive), SettingValue::Value(value.clone()))
+        Setting::new(&key, target, ConfigValue::Known(value.clone()), origin)
     } else {
         // Only the settings of servers have a directive to validate against.
-        (name, None, SettingValue::Lines(vec![vec![argument]]))
-    };
-    let setting = Setting {
-        name: name.to_owned(),
-        directive,
-        value,
-        origin: Origin::Deployment(node.group_name().span),
-        value_span: None,
-        line_spans: Vec::new(),
-        overridden: Vec::new(),
+        Setting::from_words(&key, target, vec![vec![argument]], origin)
     };
 
     // Give it to all nodes of the deployment, in a copy of the model.
     let mut changed = model.clone();
     let affected = changed.deployments.iter_mut().filter(|other| other.owner() == deployment.owner());
     for node in affected.flat_map(|deployment| &mut deployment.nodes) {
-        node.overrides.set(setting.clone());
+        node.config.settings.own.set(setting.clone());
     }
 
     // Findings that the spec already has are no reason against the setting.

@@ -95,7 +95,7 @@ impl ServerRow {
         // For a managed service, show the version of the service.
         let versions =
             deployment.managed.as_ref().map_or(deployment.target.versions, |managed| managed.version.version);
-        let gaps = gaps(model.knowledge, deployment);
+        let gaps = gaps(model.knowledge, deployment, deployment.spec_partially_parsed);
         // Each environment has its own servers, also if only a shared layer declares them.
         let span =
             if deployment.name.span.source == model.span.source { deployment.name.span } else { model.span };

@@ -18,8 +18,7 @@ use cachewright_live::{
 };
 use cachewright_model::peers::Endpoint;
 use cachewright_model::{
-    AnyNode, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingDifference, UnknownScope, UnknownValue,
-    compare,
+    AnyNode, ConfigValue, NodeKind, ServerConfig, SettingDifference, UnknownScope, UnknownValue, compare,
 };
 use cachewright_scan::ExistingServer;
 use cachewright_scan::existing::{Fleet, FleetMember};
@@ -136,8 +135,8 @@ pub struct NoMatch {
 pub fn connect_as_files_say(files: &Fleet, names: &[String], seed: &mut Seed) {
     let Ok(node) = describing_node(files, names, &seed.options.address, None) else { return };
     seed.options.renamed_commands = renamed_commands(node.setting(RENAME_COMMAND));
-    seed.options.has_napi_ids = node.option(NAPI_IDS).is_some();
-    let requirepass = files.member(&node).config.setting(REQUIREPASS);
+    seed.options.has_napi_ids = node.option_word(NAPI_IDS).is_some();
+    let requirepass = files.member(&node).config.in_effect(REQUIREPASS);
     if let ConfigValue::Secret { value: Some(password), .. } = requirepass.value
         && !requirepass.is_placeholder
         && seed.options.address.protocol == Protocol::Redis
@@ -271,8 +270,7 @@ fn changes_from_file(found: &FoundServer, running: &ServerConfig, file: &FleetMe
         if is_unknown && key.is_known(&wanted.target) {
             let reason = "its value in the input is invalid, or only known at run time";
             changes.push(
-                Change::unreadable(Subject::Setting(key.name().to_owned()), reason)
-                    .with_span(new.origin.span()),
+                Change::unreadable(Subject::Setting(key.name().to_owned()), reason).with_span(new.place()),
             );
         }
         !is_unknown
@@ -292,8 +290,8 @@ fn changes_from_file(found: &FoundServer, running: &ServerConfig, file: &FleetMe
 fn role_change(found: &FoundServer, file: &ServerConfig) -> Option<Change> {
     let NodeState::Server(state) = &found.state else { return None };
     // Both `replicaof HOST PORT` and `replicaof no one` have two words.
-    let is_replica_in_file = file.setting(REPLICAOF).value.words().len() == 2
-        && file.value(REPLICAOF) != Some(cachewright_servers::value::Value::ReplicaOf(None));
+    let is_replica_in_file = file.in_effect(REPLICAOF).value.words().len() == 2
+        && file.value(REPLICAOF) != Some(&cachewright_servers::value::Value::ReplicaOf(None));
     let is_replica_now = !state.observed.is_primary();
     // In a cluster, `replicaof` does not decide the role.
     if state.observed.is_cluster_enabled || is_replica_now == is_replica_in_file {

@@ -174,8 +174,8 @@ fn old_addresses(
 fn listen_addresses(instance: &ImportedInstance<'_>) -> Vec<ClientAddress> {
     let own = instance.address.as_deref().unwrap_or("*");
     let mut addresses = Vec::new();
-    for node in &instance.deployment.nodes {
-        for listen in AnyNode::new(&instance.deployment, node).listen_addresses() {
+    for node in &instance.set.nodes {
+        for listen in instance.set.server(node).listen_addresses() {
             let host = if listen.is_wildcard() { own } else { listen.host };
             addresses.push(ClientAddress { port: listen.port, ..ClientAddress::direct(host.to_owned()) });
         }
@@ -256,7 +256,7 @@ fn replacement(old: &OldAddress, destinations: &[Destination<'_>], model: Option
 fn published_port(old: &OldAddress, destination: &Destination<'_>, node: AnyNode<'_>) -> NewAddress {
     // A spec only publishes the first port of a server.
     let is_first_port = destination.port == Some(destination.old.port);
-    match (node.deployment.published_port(), old) {
+    match (node.deployment.published_port, old) {
         (Some(new), OldAddress::Tcp { port, .. }) if is_first_port && *port == Some(new.value.number) => {
             NewAddress::SameAfterStop
         }

@@ -3,7 +3,7 @@
 //! For example, a server without `bind` listens on all addresses, but a spec would bind it to the address of its host.
 
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{SettingKey, ValueOrigin};
+use cachewright_model::{Origin, SettingKey};
 use cachewright_scan::existing::absolute_dir;
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Version;
@@ -38,7 +38,7 @@ pub(super) fn make_explicit(instance: &mut ImportedInstance<'_>) {
 
     for (key, value) in implied {
         if !instance.is_withheld(&key) {
-            instance.config.set(key, vec![value], ValueOrigin::Written(None));
+            instance.config.set(&key, vec![value], Origin::Written(None));
         }
     }
 }
@@ -115,7 +115,7 @@ fn default_bind(instance: &ImportedInstance<'_>) -> Option<Value> {
     }
     let is_protected = instance.server.kind == ConfigKind::Server
         && instance.value(PROTECTED_MODE) != Some(&Value::Bool(false))
-        && instance.config.users.get(DEFAULT_USER).is_none_or(|user| user.permissions.nopass);
+        && instance.config.users.get(DEFAULT_USER).is_none_or(|user| user.permissions().nopass);
     let addresses = match version {
         // Protected mode only admits local clients. Any `bind` turns it off here, so a wider one would expose the server.
         _ if is_old && is_protected => "127.0.0.1",

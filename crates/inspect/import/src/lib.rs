@@ -165,7 +165,7 @@ fn generate(
     for server in &servers {
         instances.push(ImportedInstance::read(
             server,
-            target(sources, server, release, today)?,
+            target(sources, server, release)?,
             sources,
             &mut secrets,
         ));
@@ -271,12 +271,11 @@ fn target(
     sources: &Sources,
     server: &ExistingServer,
     release: Option<Release>,
-    today: Date,
 ) -> Result<Target, ImportError> {
     if let Some(running) = &server.live {
         return Ok(running.target());
     }
-    let mut target = target_for_import(sources, server, release, today)
+    let mut target = target_for_import(sources, server, release)
         .map_err(|release| ImportError::UnsupportedRelease { path: server.path().to_owned(), release })?;
     // `check` assumes every module that the server might have. The spec should only have modules if the server loads any.
     let loads_module = server.has_modules() || server.lines().any(|(_, line)| line.has_name(LOADMODULE));

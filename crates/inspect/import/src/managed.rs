@@ -8,7 +8,7 @@ use cachewright_diagnostic::{Diagnostics, Sources, Span, Spanned};
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::spec::{Date, ManagedSpec, MemoryFiles, SecretRef, TO_DO, UserSpec, is_name};
 use cachewright_model::{
-    Deployment, ExistingCache, KeyEffect, Model, Origin, Property, Setting, SettingValue, UnknownScope,
+    ConfigValue, Deployment, ExistingCache, KeyEffect, Model, Origin, Property, Setting, UnknownScope,
     WrittenParameter, lower_cache,
 };
 use cachewright_scan::Stack;
@@ -263,7 +263,8 @@ fn details(details: &ManagedSpec) -> [(&'static str, Option<RawValue>); 9] {
 
 /// The keys of a user's table.
 fn user_fields(user: &UserSpec) -> [(&'static str, Option<RawValue>); 3] {
-    let password = user.password.as_ref().and_then(|passwords| password_value(&passwords.0));
+    let password =
+        user.password.as_ref().and_then(|passwords| password_value(passwords.0.iter().map(Spanned::as_ref)));
     [
         ("rules", user.rules.as_ref().and_then(|rules| Some(text(rules.0.first()?)))),
         ("enabled", user.enabled.map(|enabled| RawValue::Bool(enabled.value))),
@@ -273,15 +274,18 @@ fn user_fields(user: &UserSpec) -> [(&'static str, Option<RawValue>); 3] {
 
 /// `None` for the settings with several lines, which no service has as parameters.
 fn setting_value(deployment: &Deployment, setting: &Setting) -> Option<RawValue> {
+    if !setting.words.is_empty() {
+        return None;
+    }
     Some(match &setting.value {
-        SettingValue::Secret(secret) => reference(secret),
-        SettingValue::Value(Value::Bool(flag)) => RawValue::Bool(*flag),
-        SettingValue::Value(Value::Integer(number)) => RawValue::Integer(i64::try_from(*number).ok()?),
-        SettingValue::Value(bytes @ Value::Bytes(_)) => text(&bytes.to_string()),
-        SettingValue::Value(Value::Save(points)) => list(points.iter().map(|point| text(&point.to_string()))),
-        SettingValue::Value(value) => text(&String::from_utf8_lossy(
+        ConfigValue::Secret { reference: Some(secret), .. } => reference(secret),
+        ConfigValue::Known(Value::Bool(flag)) => RawValue::Bool(*flag),
+        ConfigValue::Known(Value::Integer(number)) => RawValue::Integer(i64::try_from(*number).ok()?),
+        ConfigValue::Known(bytes @ Value::Bytes(_)) => text(&bytes.to_string()),
+        ConfigValue::Known(Value::Save(points)) => list(points.iter().map(|point| text(&point.to_string()))),
+        ConfigValue::Known(value) => text(&String::from_utf8_lossy(
             &value.to_config_get(setting.directive?, deployment.target.versions.last),
         )),
-        SettingValue::Values(_) | SettingValue::Lines(_) => return None,
+        _ => return None,
     })
 }

@@ -8,7 +8,7 @@ use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Level, Provenance, Sources, Span, Tag, quoted_list};
 use cachewright_model::peers::Resolver;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{ReadConfig, Setting, UnknownScope};
+use cachewright_model::{Setting, UnknownScope};
 use cachewright_scan::existing::{ImportedSecrets, stated_release};
 use cachewright_scan::{ConfigKind, ExistingServer, Stack};
 use cachewright_servers::catalog::Release;
@@ -342,7 +342,7 @@ impl ServerNotes<'_> {
             }
             return;
         };
-        let spec_has_other_dir = node.is_some_and(|node| node.config.text(DIR).as_ref() != Some(&dir));
+        let spec_has_other_dir = node.is_some_and(|node| node.config.text(DIR) != Some(&dir));
         let is_shared = instances.iter().filter(|other| other.data_dir().as_ref() == Some(&dir)).count() > 1;
         if !instance.server.is_named_container() && spec_has_other_dir && is_shared {
             self.add(
@@ -424,7 +424,7 @@ impl ServerNotes<'_> {
     fn check_security(&mut self, sources: &Sources) {
         let instance = self.instance;
         // A `requirepass` that is no secret is empty. If its line has a `$`, a variable was expanded to nothing.
-        if let Some(password) = instance.deployment.shared_settings.get(REQUIREPASS)
+        if let Some(password) = instance.config.setting(REQUIREPASS)
             && password.secret().is_none()
             && password.value_span.is_some_and(|span| sources.line(sources.resolve(span)).contains('$'))
         {
@@ -448,7 +448,7 @@ impl ServerNotes<'_> {
             );
         }
         // `rename-command COMMAND ""` only disables a command. A new name is a kind of password.
-        let renames = instance.config.setting(RENAME_COMMAND).value;
+        let renames = instance.config.in_effect(RENAME_COMMAND).value;
         if renames.lines().iter().any(|line| line.to_args().get(1).is_some_and(|name| !name.is_empty())) {
             self.add(
                 Severity::Warning,

@@ -1,8 +1,9 @@
 //! The configuration that a compiled spec gives each imported server.
 
+use cachewright_model::Server;
 use std::collections::BTreeMap;
 
-use cachewright_model::{AnyNode, Derivation, Model, ServerConfig, SettingKey, ValueOrigin};
+use cachewright_model::{AnyNode, Derivation, Model, Origin, ServerConfig, SettingKey};
 use cachewright_scan::existing::ImportedSecrets;
 use cachewright_scan::existing::LineKey;
 
@@ -34,7 +35,7 @@ impl Rendered<'_> {
     /// The host and port at which replicas and sentinels reach this node in the spec. `None` unless it is a Redis or
     /// Valkey server.
     pub(super) fn own_address(&self) -> Option<[String; 2]> {
-        let AnyNode { deployment, node } = self.node;
+        let AnyNode { deployment, server: Server { node, .. } } = self.node;
         let host = self.model.host(node.host).address.value.clone();
         deployment.is_server().then(|| [host, deployment.replication_port(node).to_string()])
     }
@@ -45,7 +46,7 @@ impl Rendered<'_> {
 
     /// Whether the node starts as a primary.
     pub(super) fn is_primary(&self) -> bool {
-        let AnyNode { deployment, node } = self.node;
+        let AnyNode { deployment, server: Server { node, .. } } = self.node;
         let index = deployment.nodes.iter().position(|other| other.id == node.id);
         index.is_some_and(|index| deployment.topology.primary_and_shard(index).0 == index)
     }
@@ -61,7 +62,7 @@ impl Rendered<'_> {
     /// What the spec derives the setting from, if it does.
     pub(super) fn derivation(&self, key: &SettingKey) -> Option<Derivation> {
         match self.config.entry(key)?.origin {
-            ValueOrigin::Derived(derivation, _) => Some(derivation),
+            Origin::Derived(derivation, _) => Some(derivation),
             _ => None,
         }
     }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::Span;
 use cachewright_model::peers::Network;
 use cachewright_model::spec::raw::{RawEntry, RawNode, RawTable, RawValue};
-use cachewright_model::{Derivation, ReadConfig, SettingKey, UnknownScope};
+use cachewright_model::{Derivation, SettingKey, UnknownScope};
 use cachewright_scan::ConfigKind;
 use cachewright_scan::existing::LineKey;
 use cachewright_servers::names::{
@@ -104,7 +104,7 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
         if may_be_left_out && instance.agrees_with(&node.config, &line) {
             continue;
         }
-        let Some(RawNode { mut value, span }) = instance.spec_value(key) else { continue };
+        let Some(RawNode { mut value, span }) = instance.spec_value(&key) else { continue };
         match key.name() {
             // The topology replaces this setting.
             REPLICAOF => continue,
@@ -133,7 +133,7 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
         }
         // A spec can only change a derived setting with `{ override = … }`. Some are only defaults, and
         // need no override.
-        let is_derived = node.derivation(key).is_some_and(|from| !from.is_replaceable());
+        let is_derived = node.derivation(&key).is_some_and(|from| !from.is_replaceable());
         // The topology decides `cluster-enabled`, even where the skeleton has no line for it.
         if is_derived || key.name() == CLUSTER_ENABLED {
             value = overriding(value, span);
@@ -143,7 +143,7 @@ fn differing_settings(instance: &ImportedInstance<'_>, node: &Rendered<'_>) -> R
     // A spec gives new names to the data files of nodes that may share a directory. This server would then start empty.
     // It also makes a cluster with TLS announce names, which the clients of this one may be unable to resolve.
     for (key, _) in node.config.entries().filter(|(key, _)| instance.config.entry(key).is_none()) {
-        if instance.platform.has_hosts() && node.derivation(key) == Some(Derivation::NodeName) {
+        if instance.platform.has_hosts() && node.derivation(&key) == Some(Derivation::NodeName) {
             let Some(default) = instance.config.value(key.name()) else { continue };
             settings.set(key.name(), RawValue::Text(default.to_string()), Span::default());
         }
@@ -182,7 +182,11 @@ fn state_choices(settings: &mut RawTable, instance: &ImportedInstance<'_>, node:
             && !instance.is_withheld(&key)
             && let Some(value) = config.value(name)
         {
-            settings.set(name, lines_value(&instance.target, &key, &[value]), Span::default());
+            settings.set(
+                name,
+                lines_value(&instance.target, &key, std::slice::from_ref(value)),
+                Span::default(),
+            );
         }
     }
     // A spec for another machine must name the directory, even if it is the one in which the server is started.

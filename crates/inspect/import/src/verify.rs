@@ -130,7 +130,7 @@ fn translate_primaries(
         {
             args.splice(..2, address);
         }
-        config.set(key, vec![Value::Args(args.into_iter().map(String::into_bytes).collect())], entry.origin);
+        config.set(&key, vec![Value::Args(args.into_iter().map(String::into_bytes).collect())], entry.origin);
     }
 }
 

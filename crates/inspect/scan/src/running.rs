@@ -11,7 +11,7 @@ use cachewright_live::{
     RequestError, Role, SetMember, missing_commands,
 };
 use cachewright_model::peers::{self, Endpoint};
-use cachewright_model::{ReadConfig, Unknown, UnknownScope};
+use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{PORT, RENAME_COMMAND, REPLICAOF};
 
@@ -127,7 +127,7 @@ fn observed_set(servers: &[ExistingServer]) -> (ObservedSet<'_>, BTreeMap<String
         let (Some(live), Some(host)) = (&server.live, server.addresses.first()) else { continue };
         let name = format!("{host}:{}", live.port);
         indexes.insert(name.clone(), index);
-        let endpoint = Endpoint::at(live.reported.config.kind, host, vec![live.port]);
+        let endpoint = Endpoint::at(live.config.kind, host, vec![live.port]);
         members.push(SetMember { name, endpoint, observed: Some(&live.observed), is_initial_primary: false });
     }
     (ObservedSet::new(members), indexes)
@@ -196,7 +196,7 @@ fn find_second_primaries(servers: &[ExistingServer]) -> Vec<SecondPrimary> {
 /// The address of a running server with the port that it reports. We may have reached it through a tunnel on another.
 fn own_address(server: &ExistingServer) -> Option<peers::Address> {
     let live = server.live.as_ref()?;
-    let port = live.reported.config.number_as(PORT).filter(|port| *port != 0).unwrap_or(live.port);
+    let port = live.config.number_as(PORT).filter(|port| *port != 0).unwrap_or(live.port);
     Some(peers::Address::new(server.addresses.first()?, port))
 }
 

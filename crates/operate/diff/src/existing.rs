@@ -25,7 +25,7 @@ use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Syntax, Tag}
 use cachewright_model::runtime::{
     DEFAULT_PORTS, Mount, NetworkMode, PublishedPort, Runtime, Storage, Values, Workload,
 };
-use cachewright_model::{AnyNode, Model, ReadConfig, ServerConfig, Topology, ValueOrigin};
+use cachewright_model::{AnyNode, Model, Origin, ServerConfig, Topology};
 use cachewright_scan::existing::{Fleet, FleetMember, stated_release, substitute};
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Release;
@@ -711,7 +711,7 @@ impl<'m> Side<'m> {
     fn assumes_default(&self, subject: &Subject) -> bool {
         match subject {
             Subject::Setting(name) => {
-                self.hides_settings() && self.config.setting(name).origin == ValueOrigin::Default
+                self.hides_settings() && self.config.in_effect(name).origin == Origin::Default
             }
             Subject::User(name) => self.hides_settings() && self.user_spans(name).is_empty(),
             _ => false,
@@ -745,7 +745,7 @@ impl<'m> Side<'m> {
     /// Whether a setting comes from the image, and not from the user.
     fn is_from_image(&self, subject: &Subject) -> bool {
         let (Subject::Setting(name), Some(runtime)) = (subject, &self.server.runtime) else { return false };
-        let Some(span) = self.config.setting(name).origin.span() else { return true };
+        let Some(span) = self.config.in_effect(name).place() else { return true };
         let line = self.sources().line_span(span);
         runtime.image_directives.iter().any(|name| self.sources().line_span(*name) == line)
     }
@@ -781,7 +781,7 @@ impl<'m> Side<'m> {
     fn asks_to_save(&self) -> bool {
         self.config.boolean(APPENDONLY) == Some(true)
             || (self.config.saves_snapshots() == Some(true)
-                && self.config.setting(SAVE).origin != ValueOrigin::Default)
+                && self.config.in_effect(SAVE).origin != Origin::Default)
     }
 
     /// The mount with its data directory. `None` if it has none, or if that is unknown.
@@ -877,7 +877,7 @@ impl<'m> Side<'m> {
             }
             Some(runtime) if !runtime.is_managed => vec!["the network of its containers".to_owned()],
             Some(_) => Vec::new(),
-            None if self.server.may_set_unseen(PORT) || self.config.setting(PORT).is_confidential => {
+            None if self.server.may_set_unseen(PORT) || self.config.in_effect(PORT).is_confidential => {
                 Vec::new()
             }
             None => vec![format!("port {}", self.node.node.port)],
@@ -949,7 +949,7 @@ impl<'m> Side<'m> {
     /// Whether the command line sets it, rather than a file.
     fn is_flag(&self, subject: &Subject) -> bool {
         let spans = match subject {
-            Subject::Setting(name) => Vec::from_iter(self.config.setting(name).origin.span()),
+            Subject::Setting(name) => Vec::from_iter(self.config.in_effect(name).place()),
             Subject::User(name) => self.user_spans(name).to_vec(),
             _ => Vec::new(),
         };
@@ -1015,10 +1015,7 @@ spec: {selector: {app: kv}, ports: [{port: 6379}]}
     /// Applies each `(from, to)` replacement to `text` separately, and lists the subjects and risks of its changes.
     /// Fails if an edit goes unnoticed.
     fn describe_edits(file: &str, text: &str, edits: &[(&str, &str)]) -> String {
-        let fleet = |path: &str, text: &str| {
-            Fleet::new(Stack::from_memory(&[(path, text)]), None, time::macros::date!(2027 - 01 - 01))
-                .unwrap()
-        };
+        let fleet = |path: &str, text: &str| Fleet::new(Stack::from_memory(&[(path, text)]), None).unwrap();
         let old = fleet(&format!("old/{file}"), text);
         let mut out = String::new();
         assert!(diff_existing(&old, &fleet(file, text), None).is_empty());

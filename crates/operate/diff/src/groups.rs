@@ -8,7 +8,7 @@ use cachewright_change::memcached::PoolChange;
 use cachewright_change::risks::{Harm, empty_promotion};
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_diagnostic::pluralize;
-use cachewright_model::{AnyNode, Deployment, Model, Node, SLOT_COUNT, Slots, Topology, ValueOrigin};
+use cachewright_model::{AnyNode, Deployment, Model, Node, Origin, SLOT_COUNT, Slots, Topology};
 use cachewright_plan::moved_slots;
 
 use super::platforms::changed;
@@ -87,7 +87,7 @@ fn proxy_change(
         change =
             change.risky(Hazard::new([Risk::Lockout], "clients of the proxy's old address cannot connect"));
     }
-    if deployment.platform().has_hosts() {
+    if deployment.platform.has_hosts() {
         change = change.action(Action::Manual("update HAProxy by hand".to_owned()));
     }
     Some(change)
@@ -95,13 +95,13 @@ fn proxy_change(
 
 /// Reports a server that starts without keys, and can be promoted like that. Under our units, the steps have this risk.
 fn empty_replica(deployment: &Deployment, diff: &Diff<'_>) -> Option<Change> {
-    if deployment.platform().has_units() {
+    if deployment.platform.has_units() {
         return None;
     }
     let starts_empty = |entry: &&NodeDiff<'_>| {
         let is_new =
             |change: &Change| change.subject == Subject::Server && change.live == ComparedValue::Absent;
-        let is_emptied = |change: &Change| change.needs_restart() && !entry.node.saves_data();
+        let is_emptied = |change: &Change| change.needs_restart() && !entry.node.config.saves_data();
         std::ptr::eq(entry.node.deployment, deployment)
             && entry.changes.iter().any(|change| is_new(change) || is_emptied(change))
     };
@@ -147,10 +147,9 @@ fn access_changes(
     changes.retain(|change| change.has_risk(Risk::Exposure) || change.has_risk(Risk::Lockout));
     changes.retain(|change| match &change.subject {
         // Derived settings, such as addresses, differ on any new node. Only those that the spec sets itself count.
-        Subject::Setting(name) => servers
-            .configs
-            .iter()
-            .any(|config| matches!(config.setting(name).origin, ValueOrigin::Written(_))),
+        Subject::Setting(name) => {
+            servers.configs.iter().any(|config| matches!(config.in_effect(name).origin, Origin::Written(_)))
+        }
         subject => matches!(subject, Subject::User(_)),
     });
     changes.into_iter().map(|change| Change { action: None, ..change }).collect()
@@ -179,7 +178,7 @@ fn replica_of_change(previous: &Deployment, deployment: &Deployment) -> Option<C
         None => ComparedValue::Primary,
     });
     let change = Change::new(Subject::Role, ChangeClass::Changed, wanted, live);
-    if deployment.platform().has_units() {
+    if deployment.platform.has_units() {
         return Some(change);
     }
     let warning = if deployment.replica_of.is_some() {

@@ -75,7 +75,7 @@ use cachewright_change::{Change, ChangeClass, Subject, backup, config, order, sa
 use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Backup, Model, NoSecrets, ReadConfig, ServerConfig};
+use cachewright_model::{AnyNode, Backup, Model, NoSecrets, ServerConfig};
 pub use cachewright_plan::DiffSide;
 use cachewright_plan::same_servers;
 use cachewright_servers::catalog::Target;

@@ -2,6 +2,7 @@
 //! if no rule objects to it.
 
 use cachewright_change::{Change, ComparedValue, Subject};
+use cachewright_model::User;
 use cachewright_model::access::{Authentication, authentication, requires_client_certificate};
 use cachewright_model::{AnyNode, Model};
 
@@ -29,15 +30,14 @@ pub enum RequiredLogin {
 
 impl RequiredLogin {
     pub(super) fn for_node(node: &AnyNode<'_>) -> Self {
-        let is_open = |user| cachewright_model::access::is_passwordless(node.deployment, user);
         match authentication(node.deployment, node.node) {
             _ if node.platform().capabilities().always_has_password => RequiredLogin::Password,
             Authentication::Unknown => RequiredLogin::Unknown,
             // One user without a password is enough to get in without one.
-            Authentication::Required(_) if !node.deployment.users.iter().any(is_open) => {
+            Authentication::Required(_) if !node.deployment.users.iter().any(User::is_open) => {
                 RequiredLogin::Password
             }
-            _ if requires_client_certificate(node.deployment, node.node) => RequiredLogin::Certificate,
+            _ if requires_client_certificate(node.node) => RequiredLogin::Certificate,
             _ => RequiredLogin::None,
         }
     }
@@ -49,7 +49,7 @@ pub(super) fn from_spec(model: &Model, nodes: &[NodeDiff<'_>]) -> Vec<NewServers
         let mut addresses =
             vec![format!("{} port {}", model.host(node.host()).address.value, node.first_port())];
         addresses
-            .extend(node.deployment.published_port().map(|port| format!("port {} of its host", port.value)));
+            .extend(node.deployment.published_port.map(|port| format!("port {} of its host", port.value)));
         let deployment = node.group_dir();
         NewServers { name: deployment.clone(), deployment, addresses, login: RequiredLogin::for_node(node) }
     })

@@ -57,7 +57,12 @@ impl<'m> NodePairs<'m> {
 
     /// The groups of the old input that still have a node after the edit.
     pub(super) fn remaining_groups(&self) -> BTreeSet<String> {
-        self.matched.iter().map(|(old_node, _)| old_node).chain(&self.added).map(AnyNode::group_dir).collect()
+        self.matched
+            .iter()
+            .map(|(old_node, _)| old_node)
+            .chain(&self.added)
+            .map(|node| node.group_dir())
+            .collect()
     }
 
     /// Pairs the unmatched nodes that have the same key, if both specs have the same number and kind of them.
@@ -66,7 +71,7 @@ impl<'m> NodePairs<'m> {
         for (value, mut new_nodes) in group_by_key(key, new, std::mem::take(&mut self.added)) {
             let can_pair = old_by_key.get(&value).is_some_and(|old_nodes| {
                 old_nodes.len() == new_nodes.len()
-                    && old_nodes.first().map(AnyNode::kind) == new_nodes.first().map(AnyNode::kind)
+                    && old_nodes.first().map(|node| node.kind()) == new_nodes.first().map(|node| node.kind())
             });
             if can_pair && let Some(mut old_nodes) = old_by_key.remove(&value) {
                 // Several nodes on a host keep their order when all ports change.

@@ -10,7 +10,7 @@ use cachewright_model::access::{Authentication, authentication};
 use cachewright_model::sizing::footprint::ContainerMemory;
 use cachewright_model::spec::HostPort;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Model, NoSecrets, ReadConfig};
+use cachewright_model::{AnyNode, Deployment, Model, NoSecrets};
 use cachewright_platforms::{backend, image, needs_outside_names};
 use cachewright_servers::names::{APPENDONLY, MASTERAUTH, MASTERUSER};
 use cachewright_servers::value::format_size;
@@ -76,11 +76,10 @@ pub(super) fn group_changes(
     let mut changes = Vec::new();
     let before = old.deployment;
     let after = new.deployment;
-    if before.platform() != after.platform() {
-        let change =
-            changed("platform", before.platform().name().to_owned(), after.platform().name().to_owned());
+    if before.platform != after.platform {
+        let change = changed("platform", before.platform.name().to_owned(), after.platform.name().to_owned());
         let hazard =
-            (!after.platform().has_units() && !after.is_memcached()).then(|| Harm::NoStartScript.hazard());
+            (!after.platform.has_units() && !after.is_memcached()).then(|| Harm::NoStartScript.hazard());
         changes.push(Change { hazard, ..change.action(Action::Restart) });
     }
     if before.is_server() && after.is_server() {
@@ -95,7 +94,7 @@ pub(super) fn group_changes(
         changes.extend(stalled_rollout(old, new));
         let from = before.primary_count();
         let to = after.primary_count();
-        if from != to && after.in_cluster() && !after.platform().has_units() {
+        if from != to && after.in_cluster() && !after.platform.has_units() {
             // Unlike `apply` on hosts, the tools that roll out containers or plain files move no slots.
             let change = changed("shards", from.to_string(), to.to_string());
             changes.push(if to > from {
@@ -148,7 +147,7 @@ fn stalled_rollout(old: &AnyNode<'_>, new: &AnyNode<'_>) -> Option<Change> {
 
 /// Whether a primary refuses a replica because only one of them has a password.
 fn refuses_replica(primary: &AnyNode<'_>, replica: &AnyNode<'_>) -> bool {
-    let Some(config) = replica.config() else { return false };
+    let Some(config) = replica.directives() else { return false };
     let sends_password = config.setting(MASTERAUTH).is_some();
     match authentication(primary.deployment, primary.node) {
         Authentication::Unknown => false,
@@ -209,7 +208,7 @@ fn resolver_change(old: &AnyNode<'_>, new: &AnyNode<'_>) -> Option<Change> {
 /// Gives the changes of a node on a host the cost that they have there.
 pub(super) fn adjust_for_host(node: &AnyNode<'_>, changes: &mut [Change]) {
     let platform = node.platform();
-    let has_aof = node.config().is_some_and(|config| config.bool_equals(APPENDONLY, true));
+    let has_aof = node.directives().is_some_and(|config| config.bool_equals(APPENDONLY, true));
     if node.deployment.has_roles_in_files()
         && let Some(change) = changes.iter_mut().rfind(|change| change.note.is_none())
     {
@@ -248,8 +247,8 @@ fn image_change(old: &AnyNode<'_>, new: &AnyNode<'_>, has_new_version: bool) -> 
 }
 
 fn published_port_change(old: &AnyNode<'_>, new: &AnyNode<'_>) -> Option<Change> {
-    let before = old.deployment.published_port().map(|port| port.value);
-    let after = new.deployment.published_port().map(|port| port.value);
+    let before = old.deployment.published_port.map(|port| port.value);
+    let after = new.deployment.published_port.map(|port| port.value);
     if before == after {
         return None;
     }

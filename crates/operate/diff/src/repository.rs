@@ -186,7 +186,7 @@ fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) ->
     };
 
     let check = |stack: &Stack| check_found_stack(stack, format, &path, release, today);
-    let stacks = |old, new| compare_stacks([old, new], check, release, today);
+    let stacks = |old, new| compare_stacks([old, new], check, release);
     let specs = |result: Result<_, InvalidSide>| Ok(Some(Sides::Specs(Box::new(result?))));
     let sides = match (old, new) {
         // The edit of another spec can add a finding to this one. Errors in unchanged files never fail the run.
@@ -238,7 +238,6 @@ fn compare_stacks(
     [old, new]: [Stack; 2],
     check: impl Fn(&Stack) -> Compiled,
     release: Option<Release>,
-    today: Date,
 ) -> Result<Option<Sides>, Obstacle> {
     // The servers of a file that parses on only one side would look removed, or new.
     let before = unparsed_files(&old);
@@ -247,7 +246,7 @@ fn compare_stacks(
         return Err(if after.is_subset(&before) { Obstacle::WasInvalid } else { Obstacle::Invalid(None) });
     }
     let results = [check(&old), check(&new)];
-    let comparison = StackComparison::from_checked([old, new], results, release, today);
+    let comparison = StackComparison::from_checked([old, new], results, release);
     Ok(if comparison.is_unchanged() { None } else { Some(Sides::Stacks(Box::new(comparison))) })
 }
 

@@ -74,7 +74,7 @@ pub(crate) fn upgrade_edits(
     if let Some(unknown) =
         names.iter().find(|name| !all.iter().any(|deployment| deployment.dir_name() == **name))
     {
-        let known = all.iter().map(Deployment::dir_name).collect();
+        let known = all.iter().map(|deployment| deployment.dir_name()).collect();
         return Err(UpgradeError::UnknownDeployment { name: unknown.clone(), known });
     }
     let mut selected: Vec<&Deployment> =
@@ -173,7 +173,7 @@ fn engine_edits(
         .filter(must_switch_together)
         .partition(|deployment| selected.iter().any(|other| other.owner() == deployment.owner()));
     if !included.is_empty() && !excluded.is_empty() {
-        let names = included.into_iter().chain(excluded).map(Deployment::dir_name).collect();
+        let names = included.into_iter().chain(excluded).map(|deployment| deployment.dir_name()).collect();
         return Err(UpgradeError::MustSwitchTogether { engine, names });
     }
     selected.retain(|deployment| deployment.target.engine != engine);

@@ -6,7 +6,7 @@ use cachewright_change::risks::{
 };
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_diagnostic::{Help, Literal, Suggestion, Syntax};
-use cachewright_model::{ConfigValue, NodeKind, ReadConfig, SettingKey};
+use cachewright_model::{ConfigValue, NodeKind, SettingKey};
 use cachewright_servers::catalog::{Engine, MinorVersion, Target, directive, minor, supported_minors};
 use cachewright_servers::names::{APPENDDIRNAME, LOCALE_COLLATE};
 use cachewright_servers::value::{Defaults, Value};

@@ -10,9 +10,7 @@ use cachewright_change::running::{DriftContext, compare_alone};
 use cachewright_live::{Error, NodeState, healthy_states};
 use cachewright_model::sizing::footprint::backup_memory;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{
-    AnyNode, BackupPolicy, Checked, Deployment, Listeners, Model, NoSecrets, ReadConfig,
-};
+use cachewright_model::{AnyNode, BackupPolicy, Checked, Deployment, Listeners, Model, NoSecrets};
 use cachewright_render::{Artifact, NodeLayout, client_files, start_stamp};
 use cachewright_servers::names::DBFILENAME;
 
@@ -165,7 +163,7 @@ impl<'m> Edit<'m> {
         };
         let mut on_host = OnHost {
             needs_install: self.old_files.get(&old.name()) != self.new_files.get(&node.name()),
-            listeners: old.config().and_then(|config| Listeners::from_config(&config)),
+            listeners: old.directives().and_then(|config| Listeners::from_config(&config)),
             ..OnHost::default()
         };
         let old_dir = NodeLayout::new(self.old, old).data_dir;
@@ -233,7 +231,7 @@ impl<'m> Edit<'m> {
             return false;
         }
         let dir = NodeLayout::new(self.old, old).data_dir;
-        let snapshot = |node: &AnyNode<'_>| Some(node.config()?.text(DBFILENAME)?.to_string());
+        let snapshot = |node: &AnyNode<'_>| Some(node.directives()?.text(DBFILENAME)?.to_string());
         dir.is_some()
             && dir == NodeLayout::new(self.new, new).data_dir
             && (!old.deployment.spec.shares_data_dir() || snapshot(old) == snapshot(new))

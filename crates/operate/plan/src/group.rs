@@ -11,7 +11,7 @@ use cachewright_change::risks::empty_promotion;
 use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::BackupPolicy;
 use cachewright_model::peers::Address;
-use cachewright_model::{AnyNode, Deployment, Model, ReadConfig, Shard, Slots, Topology, sentinels_dir};
+use cachewright_model::{AnyNode, Deployment, Model, Shard, Slots, Topology, sentinels_dir};
 use cachewright_servers::names::{
     MAXMEMORY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
 };
@@ -302,8 +302,8 @@ pub enum PrimaryLink {
 
 impl Member {
     pub(super) fn declared(node: &AnyNode<'_>) -> Self {
-        let number = |name| node.config()?.number(name)?.try_into().ok();
-        let is_off = |name| node.config().is_some_and(|config| config.bool_equals(name, false));
+        let number = |name| node.directives()?.number(name)?.try_into().ok();
+        let is_off = |name| node.directives().is_some_and(|config| config.bool_equals(name, false));
         Member {
             name: node.id().to_string(),
             is_declared: true,
@@ -313,8 +313,8 @@ impl Member {
             takes_writes_as_replica: is_off(REPLICA_READ_ONLY),
             wanted_priority: number(REPLICA_PRIORITY).unwrap_or_default(),
             min_replicas: number(MIN_REPLICAS_TO_WRITE).unwrap_or_default(),
-            wanted_memory_limit: node.config().and_then(|config| config.bytes(MAXMEMORY)).unwrap_or(0),
-            evictable: node.config().map_or(Evictable::Nothing, |config| Evictable::from_config(&config)),
+            wanted_memory_limit: node.directives().and_then(|config| config.bytes(MAXMEMORY)).unwrap_or(0),
+            evictable: node.directives().map_or(Evictable::Nothing, |config| Evictable::from_config(&config)),
             ..Member::default()
         }
     }
@@ -417,7 +417,7 @@ impl Group {
             sentinel_group: Group::monitor(model, name).map(|(group, _)| group),
             watchers: Vec::new(),
             has_manual_proxy: deployment
-                .is_some_and(|deployment| deployment.proxy().is_some() && deployment.platform().has_hosts()),
+                .is_some_and(|deployment| deployment.proxy().is_some() && deployment.platform.has_hosts()),
             unknown: Vec::new(),
             slot_sizes: BTreeMap::new(),
         }

@@ -15,7 +15,6 @@ use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, TerminalText};
 use cachewright_diagnostic::{Sources, pluralize};
 use cachewright_live::TrustedServers;
-use cachewright_model::AnyNode;
 use cachewright_servers::value::format_bytes;
 use serde::Serialize;
 
@@ -423,7 +422,7 @@ pub fn remaining(remaining: &Remaining<'_>, goal: &Goal, options: HumanOptions) 
         page.paragraph("  ", &format!("{}: {reason}", node.name()), Style::new());
     }
     if !remaining.unselected.is_empty() {
-        let names = list(remaining.unselected.iter().map(AnyNode::name));
+        let names = list(remaining.unselected.iter().map(|node| node.name()));
         page.blank_line();
         page.paragraph(
             "note: ",

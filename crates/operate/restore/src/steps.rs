@@ -2,6 +2,7 @@
 //!
 //! The *marker* is [`StatusKey::RestoreInProgress`]. It exists from the first change of a key until all keys are copied.
 
+use cachewright_model::ServerConfig;
 use std::time::{Duration, Instant};
 
 use cachewright_apply::interrupt::{self, with_cleanup};
@@ -9,7 +10,7 @@ use cachewright_apply::{Console, Fleet, SaveKind};
 use cachewright_live::ClientError;
 use cachewright_live::contents::{Scan, ask_each, select};
 use cachewright_live::redis::RedisClient;
-use cachewright_model::{ReadConfig, StatusKey};
+use cachewright_model::StatusKey;
 use cachewright_plan::{ObservedNode, Operation, RestoreStep, Step};
 use cachewright_servers::names::MAXMEMORY;
 
@@ -121,7 +122,7 @@ fn persist(fleet: &Fleet<'_>, target: &Target, console: &mut dyn Console) -> Res
     for name in &target.running {
         let config = fleet.observed(deployment, name).and_then(ObservedNode::config);
         // An append-only file already has the keys.
-        if config.is_some_and(ReadConfig::is_rdb_only) {
+        if config.is_some_and(ServerConfig::is_rdb_only) {
             fleet.save(&mut fleet.connect(deployment, name)?, group, name, SaveKind::Snapshot, console)?;
         }
     }

@@ -6,7 +6,7 @@ use cachewright_apply::Fleet;
 use cachewright_live::bulk::BulkWriter;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, Identity, Link, ServerState, key_slot};
-use cachewright_model::{Deployment, ReadConfig, SLOT_COUNT, StatusKey};
+use cachewright_model::{Deployment, SLOT_COUNT, StatusKey};
 use cachewright_plan::{Condition, Evictable, Group, GroupKind, Member};
 use cachewright_servers::catalog::{Engine, Release, minor};
 use cachewright_servers::names::{
@@ -333,8 +333,7 @@ impl Primary {
         declared_memory: Option<u64>,
     ) -> Self {
         let node = declared.nodes.iter().find(|node| node.id.0 == member.name);
-        let validation =
-            node.and_then(|node| Some(declared.config_for(node).value(SANITIZE_DUMP_PAYLOAD)?.to_string()));
+        let validation = node.and_then(|node| Some(node.config.value(SANITIZE_DUMP_PAYLOAD)?.to_string()));
         let counter = |name| server.observed.counters.integer(name).filter(|bytes| *bytes > 0);
         let replicas = group.replicas_of(&member.name).filter(|replica| {
             replica.is_running() && (replica.has_link(Link::Up) || replica.has_link(Link::Lagging))

@@ -104,12 +104,12 @@ pub(super) fn deviations(declared: &Model, findings: &Diagnostics, local: &Model
 /// Compares one deployment before and after the rewrite: its platform, backups, users, settings and modules.
 fn add_deviations(declared: &Deployment, local: &Deployment, found: &mut Vec<Deviation>) {
     let deployment = || declared.to_string();
-    if declared.platform().has_plain_files() {
+    if declared.platform.has_plain_files() {
         if !declared.is_memcached() {
             found.push(Deviation::PlainFiles { deployment: deployment() });
         }
-    } else if declared.platform() != local.platform() {
-        found.push(Deviation::Platform { deployment: deployment(), platform: declared.platform() });
+    } else if declared.platform != local.platform {
+        found.push(Deviation::Platform { deployment: deployment(), platform: declared.platform });
     }
     if declared.proxy().is_some() && find_haproxy().is_none() {
         found.push(Deviation::NoProxy { deployment: deployment() });
@@ -170,7 +170,7 @@ fn default_user_can_observe(deployment: &Deployment) -> bool {
     let Some(user) = deployment.users.iter().find(|user| user.name.value == DEFAULT_USER) else {
         return false;
     };
-    let permissions = deployment.permissions(user);
+    let permissions = user.permissions();
     permissions.enabled
         && DRIFT_COMMANDS.iter().all(|(command, subcommand)| permissions.root.allows(command, *subcommand))
 }
@@ -196,11 +196,11 @@ fn is_kept(declared: &Setting, local: &[&Setting]) -> bool {
 
 /// The settings of a deployment and of all its nodes, including the directives for sentinels.
 pub(super) fn all_settings(deployment: &Deployment) -> Vec<&Setting> {
-    let mut tables: Vec<&Settings> = vec![&*deployment.shared_settings, &deployment.global_directives];
-    tables.extend(deployment.nodes.iter().map(|node| &node.overrides));
-    tables.extend(deployment.global_overrides.values());
+    let mut tables: Vec<&Settings> = vec![&*deployment.shared_settings];
+    tables.extend(deployment.nodes.iter().map(|node| &node.config.settings.own));
     if let Topology::Sentinel { monitor, .. } = &deployment.topology {
         tables.push(&monitor.settings);
     }
-    tables.into_iter().flat_map(Settings::list).collect()
+    let of_sentinels = deployment.nodes.iter().flat_map(|node| node.config.sentinel_directives());
+    tables.into_iter().flat_map(Settings::list).chain(of_sentinels).collect()
 }

@@ -38,7 +38,7 @@ impl LocalFleet {
         let dir = self.path(&format!("data/{address}-{}", node.node.port));
         let mut options = Vec::new();
         let mut extstore_files = Vec::new();
-        for (name, value) in node.node.overrides.arguments() {
+        for (name, value) in node.node.config.settings.own.arguments() {
             // The file name is kept, so that an edit of the path in the spec also changes the local path. `suffix` is the
             // `:SIZE` of `ext_path`.
             let (path, suffix) =
@@ -92,7 +92,7 @@ impl LocalFleet {
 
     /// Creates the auth file or SASL database of each memcached that requires a login. The observer is its only user.
     pub(super) fn create_memcached_logins(&self, local: &Model) -> Result<(), LocalError> {
-        for node in AnyNode::all(local).filter(AnyNode::has_memcached_login) {
+        for node in AnyNode::all(local).filter(|node| node.has_memcached_login()) {
             let Some(observer) = &node.deployment.observer else { continue };
             let user = observer.user.as_ref().map_or("", |user| user.as_str());
             // After the rewrite, both kinds of secret name a file in the fleet's directory.
@@ -100,7 +100,7 @@ impl LocalFleet {
             let path = self.secrets_dir().join(name);
             Self::create_secret(&path)?;
             let password = fs::read_to_string(&path).map_err(|error| LocalError::Login(error.to_string()))?;
-            if node.option(AUTH_FILE).is_some() {
+            if node.option_word(AUTH_FILE).is_some() {
                 write(&self.auth_file(&node), &format!("{user}:{password}\n"))?;
             } else {
                 self.add_sasl_user(user, &password)

@@ -40,7 +40,7 @@ pub fn how_to_connect(model: &Model, fleet: &LocalFleet, spec: &Path) -> String 
         let addresses: Vec<String> = group
             .iter()
             .map(|node| {
-                node.option(UNIX_SOCKET)
+                node.option_word(UNIX_SOCKET)
                     .map_or_else(|| declared_address(model, node).to_string(), str::to_owned)
             })
             .collect();

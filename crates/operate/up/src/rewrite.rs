@@ -120,7 +120,7 @@ fn written_settings(model: &Model) -> Vec<(Span, String)> {
 /// kept can mean another setting there, so the compiled result is checked again.
 pub(super) fn check_confined(local: &Model, fleet: &LocalFleet) -> Result<(), LocalError> {
     let mut options =
-        local.memcached().flat_map(|pool| &pool.nodes).flat_map(|node| node.overrides.arguments());
+        local.memcached().flat_map(|pool| &pool.nodes).flat_map(|node| node.config.settings.own.arguments());
     let escapes = |(name, value): &(&str, Option<&str>)| {
         FILE_OPTIONS.contains(name) && !value.is_some_and(|path| fleet.contains(path))
     };
@@ -351,7 +351,7 @@ impl Rewriter<'_> {
         // A managed service has no data directory, and plain files may have none or share one. Here, each server needs its own.
         let real_dir = if node.platform().is_managed() {
             Some("/data".to_owned())
-        } else if node.platform().has_plain_files() && node.config().is_some() {
+        } else if node.platform().has_plain_files() && node.directives().is_some() {
             // Without the name, because a rename does not move their real directory either.
             Some(format!("/plain-{}", node.node.port))
         } else {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use cachewright_model::{
-    AnyNode, ConfigEntry, ConfigValue, Deployment, Model, NoSecrets, Node, NodeKind, ServerConfig,
-    SettingKey, UnknownValue, is_reported,
+    AnyNode, ConfigValue, Deployment, Model, NoSecrets, Node, NodeKind, ServerConfig, Setting, SettingKey,
+    UnknownValue, is_reported,
 };
 use cachewright_servers::catalog::{
     ConfigGetVisibility, Directive, SettingOwner, Target, Version, VersionRange, directives,
@@ -45,9 +45,9 @@ pub fn config(
         // `replicaof` belongs to the server, and is not in the rendered file: start.sh adds it. So expect the default,
         // which is what an empty `ServerConfig` has.
         let entry = if directive.owner == SettingOwner::Server {
-            ServerConfig::new(NodeKind::Server, target).setting(name)
+            ServerConfig::new(NodeKind::Server, target).in_effect(name)
         } else {
-            declared.setting(name)
+            declared.in_effect(name)
         };
         comparison.rows += 1;
         comparison.rows_set_by_spec += usize::from(entry.origin.is_configured());
@@ -87,7 +87,7 @@ fn listed_directives(target: &Target) -> BTreeMap<&'static str, &'static Directi
 /// Describes the expected value if `actual` differs from it. This compares bytes, so that it does not rely on the comparison of `drift`.
 fn difference(
     directive: &Directive,
-    entry: &ConfigEntry,
+    entry: &Setting,
     version: Version,
     actual: &[u8],
     passwords: Option<&Passwords>,

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use cachewright_model::{Checked, Deployment, Model, Node, SettingValue, Tls, Topology};
+use cachewright_model::{Checked, ConfigValue, Deployment, Model, Node, Tls, Topology};
 use cachewright_platforms::render_all;
 use cachewright_render::{Artifact, RenderOptions, START_GUARD};
 use cachewright_servers::value::Value;
@@ -117,8 +117,8 @@ impl LocalFleet {
 
     /// Creates the server's data directory, and its ACL file if it has one.
     fn install_server(&self, deployment: &Deployment, node: &Node) {
-        std::fs::create_dir_all(text_setting(deployment, node, "dir").unwrap()).unwrap();
-        if let Some(path) = text_setting(deployment, node, "aclfile") {
+        std::fs::create_dir_all(text_setting(node, "dir").unwrap()).unwrap();
+        if let Some(path) = text_setting(node, "aclfile") {
             let users = self.artifact(&deployment.name.value, &node.id.0, "users.acl");
             write(Path::new(&path), &users.bytes, users.mode);
         }
@@ -126,11 +126,11 @@ impl LocalFleet {
 
     /// Creates the sentinel's directory and its ACL file, if it has them.
     fn install_sentinel(&self, sentinel_set: &Deployment, node: &Node) {
-        let dir = node.overrides.get("dir").or_else(|| sentinel_set.shared_settings.get("dir"));
-        if let Some(SettingValue::Value(Value::Text(path))) = dir.map(|setting| &setting.value) {
+        let dir = node.config.settings.own.get("dir").or_else(|| sentinel_set.shared_settings.get("dir"));
+        if let Some(ConfigValue::Known(Value::Text(path))) = dir.map(|setting| &setting.value) {
             std::fs::create_dir_all(String::from_utf8(path.clone()).unwrap()).unwrap();
         }
-        if let Some(path) = text_setting(sentinel_set, node, "aclfile") {
+        if let Some(path) = text_setting(node, "aclfile") {
             let users = self.artifact(&sentinel_set.dir_name(), &node.id.0, "users.acl");
             write(Path::new(&path), &users.bytes, users.mode);
         }
@@ -218,9 +218,9 @@ pub fn loopback(address: &str) -> Ipv4Addr {
     if address == "localhost" { Ipv4Addr::LOCALHOST } else { address.parse().expect("an IPv4 address") }
 }
 
-pub fn text_setting(deployment: &Deployment, node: &Node, name: &str) -> Option<String> {
-    match &deployment.setting(node, name)?.value {
-        SettingValue::Value(Value::Text(text)) => Some(String::from_utf8(text.clone()).unwrap()),
+pub fn text_setting(node: &Node, name: &str) -> Option<String> {
+    match &node.config.setting(name)?.value {
+        ConfigValue::Known(Value::Text(text)) => Some(String::from_utf8(text.clone()).unwrap()),
         _ => None,
     }
 }
@@ -231,7 +231,7 @@ pub const ADMIN: &str = "harness";
 /// Logs in as [`ADMIN`], if the deployment has that user.
 pub fn with_admin_login<'s>(launch: Launch<'s>, fleet: &LocalFleet, deployment: &Deployment) -> Launch<'s> {
     let user = deployment.users.iter().find(|user| user.name.value == ADMIN);
-    match (user.and_then(|user| user.passwords.first()), &fleet.passwords) {
+    match (user.and_then(|user| user.password_references().next()), &fleet.passwords) {
         (Some(password), Some(passwords)) => {
             launch.login(Some(ADMIN), &passwords.value(&password.value.secret))
         }

@@ -9,9 +9,7 @@ mod settings;
 use std::collections::BTreeSet;
 
 use cachewright_model::access::Power;
-use cachewright_model::{
-    AnyNode, Deployment, NodeKind, Property, PropertyDifference, PropertyValue, ReadConfig,
-};
+use cachewright_model::{AnyNode, Deployment, NodeKind, Property, PropertyDifference, PropertyValue};
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
     CLUSTER_REPLICA_NO_FAILOVER, CLUSTER_REPLICA_VALIDITY_FACTOR, REPLICA_PRIORITY,
@@ -439,7 +437,7 @@ pub fn removal_hazard(deployment: &Deployment, has_successors: bool) -> Hazard {
                            client still uses the server";
             return Hazard::new([Risk::DataLoss, Risk::Removal], warning);
         }
-        NodeKind::Server if deployment.platform().has_plain_files() => {
+        NodeKind::Server if deployment.platform.has_plain_files() => {
             "a failover may have made this node a primary: before you stop it, make sure that it is a replica, and that no \
              client depends on its address"
         }
@@ -461,7 +459,7 @@ pub fn can_restart_without_files(node: &AnyNode<'_>) -> bool {
 /// Behind Sentinel, our scripts prevent that. A cluster does so itself, by the age of the replica's data: checked on
 /// Redis 6.2, 7.4 and 8.0, and Valkey 9.1.
 pub fn empty_promotion(node: &AnyNode<'_>) -> Option<&'static str> {
-    let config = node.config()?;
+    let config = node.directives()?;
     if node.deployment.in_cluster() {
         let is_eligible = node.deployment.has_replicas()
             && config.number(CLUSTER_REPLICA_VALIDITY_FACTOR) == Some(0)

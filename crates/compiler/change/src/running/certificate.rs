@@ -8,7 +8,7 @@ use std::fmt;
 
 use cachewright_diagnostic::Span;
 use cachewright_live::{Authorities, Certificate, CertificateProblem, Usage};
-use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig};
+use cachewright_model::{AnyNode, Model, NodeKind};
 use cachewright_servers::names::{
     ENABLE_SASL, PROTOCOL, SSL_CHAIN_CERT, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE,
 };
@@ -181,9 +181,9 @@ fn verify(
 
 /// The path of a node's certificate, and where the spec has it.
 fn certificate_path<'m>(node: &AnyNode<'m>) -> Option<(&'m str, Option<Span>)> {
-    let Some(config) = node.config() else {
+    let Some(config) = node.directives() else {
         let option = node.setting(SSL_CHAIN_CERT)?;
-        return Some((option.first_arg()?, option.origin.span()));
+        return Some((option.first_word()?, option.origin.span()));
     };
     Some((config.text(TLS_CERT_FILE)?, config.span(TLS_CERT_FILE)))
 }
@@ -274,10 +274,8 @@ fn peer_that_checks_client(model: &Model, node: &AnyNode<'_>) -> Option<String> 
     if node.setting(TLS_CLIENT_CERT_FILE).is_some() {
         return None;
     }
-    let link = model.links().into_iter().find(|link| {
-        std::ptr::eq(link.client.config.node, node.node)
-            && link.uses_tls()
-            && link.checks_client_certificate()
+    let link = model.fleet().links().into_iter().find(|link| {
+        std::ptr::eq(link.client.node, node.node) && link.uses_tls() && link.checks_client_certificate()
     })?;
     Some(link.server.to_string())
 }
@@ -324,7 +322,7 @@ fn reload(
         loaded.is_some_and(|old| !old.authorities.missing_from(&on_disk.authorities).is_empty());
     let has_other_key_type = on_disk.certificate.as_ref().is_some_and(|new| !new.has_same_key_type(served));
     // The binary protocol, which SASL implies, has no `refresh_certs`.
-    let is_binary = node.setting(ENABLE_SASL).is_some() || node.option(PROTOCOL) == Some("binary");
+    let is_binary = node.setting(ENABLE_SASL).is_some() || node.option_word(PROTOCOL) == Some("binary");
     match node.kind() {
         // It reads all files when one path is set, even to the same value.
         NodeKind::Server => Action::command(["CONFIG", "SET", TLS_CERT_FILE, path]),

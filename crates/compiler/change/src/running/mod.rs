@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use cachewright_live::{Counters, Error, Identity, NodeState, ServerState};
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, Checked, Model, NodeKind, ReadConfig, SecretSource};
+use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
 use cachewright_servers::names::REPLICA_PRIORITY;
 
 use self::certificate::HostCertificates;

@@ -1,7 +1,7 @@
 //! What our scripts tell `drift`, which has no access to the host. They put it into a setting of the server, or
 //! into the name of a user.
 
-use cachewright_model::{ReadConfig, ServerConfig};
+use cachewright_model::ServerConfig;
 use cachewright_servers::names::{DIR, LRU_CRAWLER_SLEEP, PROC_TITLE_TEMPLATE, SSL_CHAIN_CERT};
 
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::Span;
 use cachewright_live::Identity;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Model, NodeKind, ReadConfig, ServerConfig};
+use cachewright_model::{AnyNode, Model, NodeKind, ServerConfig};
 use cachewright_render::scripts::MEMCACHED_RELOAD_LISTENER;
 use cachewright_servers::catalog::{Target, VersionRange};
 use cachewright_servers::names::{
@@ -135,11 +135,11 @@ pub fn check_working_dir(changes: &mut Vec<Change>, running: &ServerConfig, want
     }
     let subject = Subject::Setting(DIR.to_owned());
     let change = match running.text(DIR) {
-        Some(dir) if READ_ONLY_DIRS.contains(&dir.as_str()) && running.persists() != Some(false) => {
+        Some(dir) if READ_ONLY_DIRS.contains(&dir) && running.persists() != Some(false) => {
             let wanted = ComparedValue::Text("a writable directory".to_owned());
             let advice = "start the server with a `dir`, which is `data-dir` in a spec. It loses its keys when it stops, so \
                           first copy them: see `cachewright explain files#the-data-directory`";
-            Change::new(subject, ChangeClass::Changed, wanted, ComparedValue::Text(dir))
+            Change::new(subject, ChangeClass::Changed, wanted, ComparedValue::Text(dir.to_owned()))
                 .note("under a package's unit, the server cannot save here, and refuses all writes once a snapshot has failed")
                 .action(Action::Manual(advice.to_owned()))
         }

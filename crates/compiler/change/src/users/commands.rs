@@ -1,24 +1,19 @@
 //! The `ACL SETUSER` commands that give a running server a user. Passwords stay references until a command runs.
 
 use cachewright_model::spec::UserPassword;
-use cachewright_model::users::{AccessDifference, Account, Password};
+use cachewright_model::users::{AccessDifference, Password, User};
 use cachewright_servers::text::acl::AclRule;
 
 use super::wording::rule_text;
 use crate::ServerCommand;
 
-pub(super) fn create(name: &str, new: &Account) -> Vec<ServerCommand> {
+pub(super) fn create(name: &str, new: &User) -> Vec<ServerCommand> {
     with_all_passwords(set_rules(name, &["reset"], new), name, new)
 }
 
 /// Replaces the rules of `old` with those of `new`. The `reset` keyword would also remove the passwords, so each part
 /// of the user is reset separately, and the passwords only if one has to go or `nopass` changes.
-pub(super) fn update(
-    name: &str,
-    old: &Account,
-    new: &Account,
-    access: &AccessDifference,
-) -> Vec<ServerCommand> {
+pub(super) fn update(name: &str, old: &User, new: &User, access: &AccessDifference) -> Vec<ServerCommand> {
     let resets_passwords = !access.removed_passwords.is_empty() || access.nopass.is_some();
     // The state of a new user, as after `reset`. Whether that includes all channels depends on the server's default.
     let channels = if new.dialect.channels_open { "allchannels" } else { "resetchannels" };
@@ -29,12 +24,12 @@ pub(super) fn update(
     // Older versions reject the keywords that they do not have.
     let newer_words = [channels, "sanitize-payload", "clearselectors"];
     resets.extend(newer_words.into_iter().filter(|word| old.dialect.has_keyword(word)));
-    if old.permissions.root.databases.is_some() {
+    if old.permissions().root.databases.is_some() {
         resets.push("alldbs");
     }
     resets.push("-@all");
     let command = set_rules(name, &resets, new);
-    if resets_passwords || new.rules.contains(&AclRule::Reset) {
+    if resets_passwords || new.plain_rules().any(|rule| *rule == AclRule::Reset) {
         return with_all_passwords(command, name, new);
     }
     std::iter::once(command).chain(add_passwords(name, &access.added_passwords)).collect()
@@ -48,7 +43,7 @@ pub fn grant(name: &str, access: &AccessDifference) -> ServerCommand {
 }
 
 /// Leaves the user with the passwords of `new` only.
-pub(super) fn replace_passwords(name: &str, new: &Account) -> Vec<ServerCommand> {
+pub(super) fn replace_passwords(name: &str, new: &User) -> Vec<ServerCommand> {
     with_all_passwords(ServerCommand::new(["ACL", "SETUSER", name, "resetpass"]), name, new)
 }
 
@@ -64,7 +59,7 @@ pub(super) fn add_passwords(name: &str, passwords: &[Password]) -> Vec<ServerCom
 }
 
 /// One `ACL SETUSER` with the keywords in `resets`, followed by the rules of `new` without its passwords.
-fn set_rules(name: &str, resets: &[&str], new: &Account) -> ServerCommand {
+fn set_rules(name: &str, resets: &[&str], new: &User) -> ServerCommand {
     let mut command = ServerCommand::new(["ACL", "SETUSER", name].into_iter().chain(resets.iter().copied()));
     command.args.extend(new.public_rules().filter_map(rule_text));
     command
@@ -72,7 +67,7 @@ fn set_rules(name: &str, resets: &[&str], new: &Account) -> ServerCommand {
 
 /// Adds the passwords of `new` to a command that removes all passwords. The first one is part of the same command, so
 /// that the user always has a password.
-fn with_all_passwords(command: ServerCommand, name: &str, new: &Account) -> Vec<ServerCommand> {
+fn with_all_passwords(command: ServerCommand, name: &str, new: &User) -> Vec<ServerCommand> {
     let Some((Password { reference: Some(first), .. }, others)) = new.passwords.split_first() else {
         return vec![ServerCommand { is_incomplete: !new.passwords.is_empty(), ..command }];
     };

@@ -12,9 +12,9 @@ use cachewright_diagnostic::pluralize;
 use cachewright_model::access::{Power, powers};
 use cachewright_model::spec::UserPassword;
 use cachewright_model::users::{
-    AccessDifference, Account, AclDialect, DEFAULT_USER, UserDifference, Users, UsersOrigin, compare_users,
+    AccessDifference, AclDialect, DEFAULT_USER, User, UserDifference, Users, UsersOrigin, compare_users,
 };
-use cachewright_model::{AnyNode, NoSecrets, SettingValue};
+use cachewright_model::{AnyNode, ConfigValue};
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
 
@@ -58,7 +58,7 @@ pub(super) fn changes(
                 // Without the secret, the passwords cannot be compared, but they can be counted.
                 let extra = old.get(name).and_then(|old| extra_passwords(name, old, new));
                 let skipped = || Change::missing_secret(subject, unknown_password_reason(password));
-                changes.push(extra.unwrap_or_else(skipped).with_span(new.span));
+                changes.push(extra.unwrap_or_else(skipped).with_span(new.span()));
             }
             UserDifference::Unknown { reason, .. } => changes.push(Change::unreadable(subject, reason)),
         }
@@ -69,13 +69,13 @@ pub(super) fn changes(
 /// What happens to the users in the spec if their node goes from one release to another, and reads the same rules there.
 pub fn upgrade_changes(node: &AnyNode<'_>, releases: [Release; 2]) -> Vec<Change> {
     let channels = match node.setting(ACL_PUBSUB_DEFAULT).map(|setting| &setting.value) {
-        Some(SettingValue::Value(value)) => Some(value),
+        Some(ConfigValue::Known(value)) => Some(value),
         _ => None,
     };
     let [old, new] = releases.map(|release| {
         let dialect =
             AclDialect::new(node.target().catalog_for(release.engine), release.versions.last, channels);
-        Users::from_spec(node, dialect, &NoSecrets)
+        node.config.users.clone().in_dialect(dialect)
     });
     let requirepass_differs = false;
     changes(compare_users(&old, &new), &old, &new, requirepass_differs)
@@ -84,7 +84,7 @@ pub fn upgrade_changes(node: &AnyNode<'_>, releases: [Release; 2]) -> Vec<Change
 /// The risk of a change to how clients log in as the default user, if it stays enabled.
 pub(super) fn default_login_hazard(differences: &[UserDifference<'_>]) -> Option<Hazard> {
     differences.iter().find_map(|difference| match difference {
-        UserDifference::Changed { name: DEFAULT_USER, old, new, access } if new.permissions.enabled => {
+        UserDifference::Changed { name: DEFAULT_USER, old, new, access } if new.permissions().enabled => {
             if new.is_open() && !old.is_open() {
                 return Some(Harm::NoPassword.hazard());
             }
@@ -110,7 +110,7 @@ impl Gains {
         let open = old.iter().filter_map(|(_, account)| account.ok()).filter(|account| account.is_open());
         Gains {
             anonymous_powers: open
-                .flat_map(|account| powers(&account.permissions, new.is_monitored))
+                .flat_map(|account| powers(account.permissions(), new.is_monitored))
                 .collect(),
             is_monitored: new.is_monitored,
             is_edit: old.origin != UsersOrigin::Reported,
@@ -118,16 +118,16 @@ impl Gains {
     }
 
     /// The risk of a user that is new or newly enabled, or has more permissions.
-    fn hazard(&self, old: Option<&Account>, new: &Account) -> Option<Hazard> {
+    fn hazard(&self, old: Option<&User>, new: &User) -> Option<Hazard> {
         if !new.can_log_in() {
             return None;
         }
         if new.is_open() {
             return Some(Harm::NoPassword.hazard());
         }
-        let mut gained = &powers(&new.permissions, self.is_monitored) - &self.anonymous_powers;
+        let mut gained = &powers(new.permissions(), self.is_monitored) - &self.anonymous_powers;
         if let Some(old) = old.filter(|old| old.can_log_in()) {
-            gained = &gained - &powers(&old.permissions, self.is_monitored);
+            gained = &gained - &powers(old.permissions(), self.is_monitored);
         }
         if gained.is_empty() {
             return self.is_edit.then(|| Harm::MorePermissions.hazard());
@@ -136,14 +136,14 @@ impl Gains {
     }
 }
 
-fn added(name: &str, new: &Account, gains: &Gains) -> Change {
+fn added(name: &str, new: &User, gains: &Gains) -> Change {
     let subject = Subject::User(name.to_owned());
     let change = Change::new(subject, ChangeClass::Changed, display_rules(new), ComparedValue::Absent);
-    let change = change.action(Action::Commands(commands::create(name, new))).with_span(new.span);
+    let change = change.action(Action::Commands(commands::create(name, new))).with_span(new.span());
     Change { hazard: gains.hazard(None, new), ..change }
 }
 
-fn removed(name: &str, old: &Account) -> Change {
+fn removed(name: &str, old: &User) -> Change {
     let subject = Subject::User(name.to_owned());
     let change = Change::new(subject, ChangeClass::NotInSpec, ComparedValue::Absent, display_rules(old));
     let commands = vec![ServerCommand::new(["ACL", "DELUSER", name])];
@@ -156,7 +156,7 @@ fn unknown_password_reason(password: &UserPassword) -> String {
 }
 
 /// Reports a server that has more passwords for a user than the spec. The count shows that even without the secrets.
-fn extra_passwords(name: &str, old: &Account, new: &Account) -> Option<Change> {
+fn extra_passwords(name: &str, old: &User, new: &User) -> Option<Change> {
     if old.passwords.len() <= new.passwords.len() {
         return None;
     }
@@ -171,8 +171,8 @@ fn extra_passwords(name: &str, old: &Account, new: &Account) -> Option<Change> {
 /// A user that both servers have.
 struct ChangedUser<'a> {
     name: &'a str,
-    old: &'a Account,
-    new: &'a Account,
+    old: &'a User,
+    new: &'a User,
     access: &'a AccessDifference,
     gains: &'a Gains,
     /// Whether `old` is what a server has now. Changes then get a note on what is wrong with it.
@@ -203,7 +203,7 @@ impl ChangedUser<'_> {
 
     fn change(&self, wanted: ComparedValue, live: ComparedValue, access: AccessDifference) -> Change {
         let change = Change::new(Subject::User(self.name.to_owned()), ChangeClass::Changed, wanted, live);
-        Change { access: Some(Box::new(access)), ..change.with_span(self.new.span) }
+        Change { access: Some(Box::new(access)), ..change.with_span(self.new.span()) }
     }
 
     fn locks_out(&self) -> bool {
@@ -226,7 +226,7 @@ impl ChangedUser<'_> {
         // New passwords get a change of their own, so that they need not wait for a risky one. But not for a user
         // with `nopass`: adding a password turns that off, and every client would need the password at once.
         let mut passwords = None;
-        if (opens || self.locks_out()) && !self.old.permissions.nopass {
+        if (opens || self.locks_out()) && !self.old.permissions().nopass {
             passwords = self.added_passwords(&shown);
             shown.added_passwords.clear();
         }
@@ -318,6 +318,6 @@ fn is_or_are(count: usize) -> &'static str {
 }
 
 /// Whether anyone can log in and run commands.
-fn allows_anonymous_access(account: &Account) -> bool {
-    account.is_open() && account.permissions.all_selectors().any(|selector| !selector.has_no_commands())
+fn allows_anonymous_access(account: &User) -> bool {
+    account.is_open() && account.permissions().all_selectors().any(|selector| !selector.has_no_commands())
 }

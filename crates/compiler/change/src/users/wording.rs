@@ -1,7 +1,7 @@
 //! Describes users and their differences. Passwords only appear as references.
 
 use cachewright_diagnostic::pluralize;
-use cachewright_model::users::{AccessDifference, Account, Password};
+use cachewright_model::users::{AccessDifference, Password, User};
 use cachewright_servers::text::acl::{AclRule, write_rule};
 
 use crate::ComparedValue;
@@ -12,7 +12,7 @@ const MAX_LISTED_COMMANDS: usize = 5;
 const PAYLOADS_CHECKED: &str = "RESTORE payloads are checked";
 const PAYLOADS_UNCHECKED: &str = "RESTORE payloads are not checked";
 
-pub(super) fn display_rules(account: &Account) -> ComparedValue {
+pub(super) fn display_rules(account: &User) -> ComparedValue {
     let rules: Vec<AclRule> = account.public_rules().cloned().collect();
     ComparedValue::Rules { text: join_rules(&rules), rules }
 }

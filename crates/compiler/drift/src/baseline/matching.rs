@@ -3,7 +3,10 @@
 //!
 //! Texts such as `replica of HOST PORT` are part of the file format, and must still parse if reports change their wording.
 
-use std::collections::BTreeMap;
+use cachewright_diagnostic::Span;
+use cachewright_diagnostic::Spanned;
+use cachewright_model::User;
+use cachewright_model::users::UsersOrigin;
 
 use cachewright_change::{Change, ComparedValue, State, Subject};
 use cachewright_model::SettingKey;
@@ -94,7 +97,16 @@ fn grants_the_same(text: &str, live: &[AclRule], target: &Target) -> bool {
     let accepted = read_rules(text);
     let dialect = AclDialect::new(target.catalog, target.versions.last, None);
     // `compare_users` takes sets of users, so each side becomes a set with one user, of any name.
-    let users = |rules| Users::from_rules(BTreeMap::from([("user".to_owned(), rules)]), None, dialect);
+    let users = |rules: Vec<AclRule>| {
+        let rules = rules.into_iter().map(|rule| Spanned::new(rule, Span::default()));
+        let user = User::from_rules(
+            Spanned::new("user".to_owned(), Span::default()),
+            rules,
+            dialect,
+            &mut |_, _, _| None,
+        );
+        Users::new(UsersOrigin::Declared(None), [user])
+    };
     accepted.errors.is_empty()
         && compare_users(&users(accepted.without_spans()), &users(live.to_vec())).is_empty()
 }

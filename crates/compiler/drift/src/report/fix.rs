@@ -193,7 +193,7 @@ fn shell_command(
     // Pasted here, a command for a loopback address would go to a server of this machine.
     if connection.origin == AddressOrigin::Spec
         && connection.address_override.is_none()
-        && node.local_address(model).is_some()
+        && node.local_address(model.host(node.host())).is_some()
         && node.listens_only_locally()
     {
         let rest = if command.password.is_some() { ", with the password as its last argument" } else { "" };

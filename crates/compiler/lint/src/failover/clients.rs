@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use cachewright_model::users::{
-    AccessDifference, Account, AclSelector, DEFAULT_USER, UserDifference, Users, compare_users,
+    AccessDifference, AclSelector, DEFAULT_USER, User, UserDifference, Users, compare_users,
 };
 use cachewright_servers::catalog::acl::CatalogCommand;
 use cachewright_servers::text::acl::AclRule;
@@ -57,19 +57,14 @@ pub fn client_losses<'u>(primary: &'u Users, successor: &'u Users) -> Vec<Client
 }
 
 /// The most serious way in which the account `new` allows less than `old`, with a phrase that describes it.
-fn worst_change(
-    name: &str,
-    old: &Account,
-    new: &Account,
-    access: &AccessDifference,
-) -> Option<(Effect, String)> {
+fn worst_change(name: &str, old: &User, new: &User, access: &AccessDifference) -> Option<(Effect, String)> {
     let lost_basic_command = BASIC_COMMANDS
         .into_iter()
-        .find(|command| old.permissions.allows(command, None) && !new.permissions.allows(command, None));
+        .find(|command| old.permissions().allows(command, None) && !new.permissions().allows(command, None));
     let has_same_password = old.passwords.iter().any(|password| new.passwords.contains(password));
     let (effect, problem) = if !new.can_log_in() {
         (Effect::Stops, "cannot log in")
-    } else if !new.permissions.nopass && !has_same_password {
+    } else if !new.permissions().nopass && !has_same_password {
         (Effect::Stops, "has another password")
     } else if works_with_keys(old, "write") && !works_with_keys(new, "write") {
         (Effect::Stops, "may not write")
@@ -77,7 +72,7 @@ fn worst_change(
         return Some((Effect::MayStop, format!("may not run `{command}`")));
     } else if access.lost.iter().any(|rule| !is_about_commands(rule) && !is_about_channels(rule)) {
         (Effect::MayStop, "may use fewer keys")
-    } else if !new.permissions.nopass && !access.removed_passwords.is_empty() {
+    } else if !new.permissions().nopass && !access.removed_passwords.is_empty() {
         (Effect::MayStop, "has fewer passwords")
     } else if name == DEFAULT_USER && access.nopass == Some(true) {
         // The successor has `nopass` and the primary does not. `AUTH` without a user name is an error there.
@@ -93,9 +88,9 @@ fn worst_change(
 }
 
 /// Whether a user can log in, and run a command of `category` ("read" or "write") on some key.
-pub fn works_with_keys(account: &Account, category: &str) -> bool {
+pub fn works_with_keys(account: &User, category: &str) -> bool {
     account.can_log_in()
-        && account.permissions.all_selectors().any(|selector| {
+        && account.permissions().all_selectors().any(|selector| {
             // Key patterns are `(can_read, can_write, pattern)`. For "read", any pattern counts.
             let has_keys = selector.all_keys
                 || selector.keys.iter().any(|(_, can_write, _)| *can_write || category == "read");
@@ -104,14 +99,14 @@ pub fn works_with_keys(account: &Account, category: &str) -> bool {
 }
 
 /// Whether applications can use the account, and not only peers or monitoring.
-pub fn is_client(account: &Account) -> bool {
+pub fn is_client(account: &User) -> bool {
     works_with_keys(account, "read") || works_with_keys(account, "write")
 }
 
 /// The commands of a user that applications work with. Admin commands do not count.
-fn data_commands(account: &Account) -> BTreeSet<&'static str> {
+fn data_commands(account: &User) -> BTreeSet<&'static str> {
     const CATEGORIES: [&str; 5] = ["read", "write", "scripting", "transaction", "pubsub"];
-    let allowed = account.permissions.all_selectors().flat_map(AclSelector::commands);
+    let allowed = account.permissions().all_selectors().flat_map(AclSelector::commands);
     allowed.filter(|command| is_in_any_category(command, &CATEGORIES)).map(|command| command.name).collect()
 }
 

@@ -2,7 +2,7 @@
 //! those that a failure takes down.
 
 use cachewright_model::failover::replication_groups;
-use cachewright_model::{Deployment, EffectiveConfig, Model, Node, ReadConfig, Topology};
+use cachewright_model::{Fleet, Node, Server, ServerSet, Topology};
 use cachewright_servers::names::CLUSTER_NODE_TIMEOUT;
 
 use super::{
@@ -14,9 +14,9 @@ use crate::nodes::sentinel_set;
 /// A deployment with its sentinels, whose failover can be simulated. Nodes are numbered: a server has its index in
 /// [`Deployment::nodes`], and the sentinels have the numbers after the last server.
 pub(crate) struct ConfiguredSet<'m> {
-    deployment: &'m Deployment,
+    deployment: &'m ServerSet,
     /// The sentinel set. `None` if there is none, or if some of its sentinels are unknown.
-    sentinels: Option<&'m Deployment>,
+    sentinels: Option<&'m ServerSet>,
     /// Each initial primary, with its replicas.
     groups: Vec<(usize, Vec<usize>)>,
     /// The `cluster-node-timeout` of each node of a cluster. Each simulation needs those of all primaries.
@@ -31,14 +31,14 @@ struct Failure<'s> {
 }
 
 impl<'m> ConfiguredSet<'m> {
-    pub(crate) fn new(model: &'m Model, deployment: &'m Deployment) -> Self {
+    pub(crate) fn new(fleet: &Fleet<'m>, deployment: &'m ServerSet) -> Self {
         let sentinels = match &deployment.topology {
-            Topology::Sentinel { monitor, .. } => sentinel_set(model, &monitor.sentinel_set),
+            Topology::Sentinel { monitor, .. } => sentinel_set(fleet, &monitor.sentinel_set),
             _ => None,
         };
         let mut node_timeouts = Vec::new();
         if deployment.in_cluster() {
-            node_timeouts.extend(deployment.configs().map(|config| number(config, CLUSTER_NODE_TIMEOUT)));
+            node_timeouts.extend(deployment.servers().map(|config| number(config, CLUSTER_NODE_TIMEOUT)));
         }
         ConfiguredSet { deployment, sentinels, groups: replication_groups(deployment), node_timeouts }
     }
@@ -96,7 +96,7 @@ impl Evidence for Failure<'_> {
             return timeout.clone();
         }
         let node = self.set.node(server).ok_or_else(|| unseen("a node"))?;
-        number(self.set.deployment.config_for(node), name)
+        number(self.set.deployment.server(node), name)
     }
 
     fn replicas(&self, primary: usize) -> Result<Vec<usize>, Doubt> {
@@ -145,8 +145,12 @@ impl Evidence for Failure<'_> {
 }
 
 /// A numeric setting, or 0 or 1 for a boolean one.
-fn number(config: EffectiveConfig<'_>, name: &str) -> Result<u64, Doubt> {
-    config.number_as(name).or_else(|| config.boolean(name).map(u64::from)).ok_or_else(|| unseen(name))
+fn number(config: Server<'_>, name: &str) -> Result<u64, Doubt> {
+    config
+        .config
+        .number_as(name)
+        .or_else(|| config.config.boolean(name).map(u64::from))
+        .ok_or_else(|| unseen(name))
 }
 
 fn unseen(what: &str) -> Doubt {

@@ -12,13 +12,14 @@ mod condition;
 mod configured;
 mod peer_commands;
 
+use cachewright_model::Part;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cachewright_diagnostic::{Span, Suggestion};
 use cachewright_model::failover::{can_be_promoted, replication_groups};
 use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, EffectiveConfig, HostId, Model, Monitor, Node, Topology};
+use cachewright_model::{Fleet, HostId, Monitor, Node, Server, ServerSet, Topology};
 use cachewright_servers::names::{MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE};
 
 pub use self::answer::{Electorate, Evidence, Failover, Watch, would_fail_over};
@@ -65,23 +66,23 @@ impl FailureDomain<'_> {
 
 /// The hosts that can fail together, by name: each machine, or each zone. A host without a zone counts as its own zone.
 pub(super) fn failure_domains<'m>(
-    model: &'m Model,
-    deployment: &Deployment,
+    fleet: &Fleet<'m>,
+    deployment: &ServerSet,
     survives: Survives,
 ) -> Vec<FailureDomain<'m>> {
     let set = match &deployment.topology {
-        Topology::Sentinel { monitor, .. } => sentinel_set(model, &monitor.sentinel_set.value),
+        Topology::Sentinel { monitor, .. } => sentinel_set(fleet, &monitor.sentinel_set.value),
         _ => None,
     };
     let nodes = deployment.nodes.iter().chain(set.map_or(&[][..], |set| &set.nodes));
     let hosts: BTreeSet<HostId> = nodes.map(|node| node.host).collect();
     let mut domains: BTreeMap<(DomainKind, &str), FailureDomain<'_>> = BTreeMap::new();
     for id in hosts {
-        let host = model.host(id);
+        let host = fleet.host(id);
         let (kind, key, name) = match host.zone() {
             Some(zone) if survives == Survives::Zone => (DomainKind::Zone, zone, zone),
             // Hosts with the same address are one machine, which gets the name of the first.
-            _ => (DomainKind::Host, model.machine_address(id), host.name.value.as_str()),
+            _ => (DomainKind::Host, fleet.machine_address(id), host.name.value.as_str()),
         };
         let domain = domains.entry((kind, key)).or_insert_with(|| FailureDomain {
             kind,
@@ -131,7 +132,7 @@ pub(super) struct ReplicationGroupsByHost {
 }
 
 impl ReplicationGroupsByHost {
-    pub(super) fn new(deployment: &Deployment) -> Self {
+    pub(super) fn new(deployment: &ServerSet) -> Self {
         let groups = replication_groups(deployment);
         let mut by_host: BTreeMap<HostId, Vec<usize>> = BTreeMap::new();
         for (index, (primary, replicas)) in groups.iter().enumerate() {
@@ -156,7 +157,7 @@ impl ReplicationGroupsByHost {
 }
 
 /// Every node that is or can become a primary, with the number of replicas that it then has.
-pub(super) fn possible_primaries(deployment: &Deployment) -> Vec<(&Node, usize)> {
+pub(super) fn possible_primaries(deployment: &ServerSet) -> Vec<(&Node, usize)> {
     if deployment.is_standalone() {
         return deployment.nodes.iter().map(|node| (node, 0)).collect();
     }
@@ -173,15 +174,15 @@ pub(super) fn possible_primaries(deployment: &Deployment) -> Vec<(&Node, usize)>
 }
 
 /// How many replicas a node needs to accept writes; `None` if it needs none.
-pub(super) fn min_replicas_to_write(server: &EffectiveConfig<'_>) -> Option<i128> {
-    let required = server.configured_integer(MIN_REPLICAS_TO_WRITE).filter(|number| *number > 0)?;
+pub(super) fn min_replicas_to_write(server: &Server<'_>) -> Option<i128> {
+    let required = server.config.configured_integer(MIN_REPLICAS_TO_WRITE).filter(|number| *number > 0)?;
     // `min-replicas-max-lag 0` also disables the requirement (`refreshGoodSlavesCount` in replication.c).
-    (server.configured_integer(MIN_REPLICAS_MAX_LAG) != Some(0)).then_some(required)
+    (server.config.configured_integer(MIN_REPLICAS_MAX_LAG) != Some(0)).then_some(required)
 }
 
 /// Whether any node of a deployment needs replicas to accept writes.
-pub(super) fn requires_replicas_to_write(deployment: &Deployment) -> bool {
-    deployment.configs().any(|server| min_replicas_to_write(&server).is_some())
+pub(super) fn requires_replicas_to_write(deployment: &ServerSet) -> bool {
+    deployment.servers().any(|server| min_replicas_to_write(&server).is_some())
 }
 
 /// What a deployment promises to survive.
@@ -195,9 +196,9 @@ pub(super) enum FaultTolerance {
     HostOrZone,
 }
 
-pub(super) fn fault_tolerance(deployment: &Deployment) -> FaultTolerance {
-    match deployment.spec.survives.map(|survives| survives.value) {
-        None if deployment.invalid_settings.contains("survives") => FaultTolerance::Nothing,
+pub(super) fn fault_tolerance(deployment: &ServerSet) -> FaultTolerance {
+    match deployment.intent.survives.map(|survives| survives.value) {
+        None if deployment.lacks(&[Part::Survives]) => FaultTolerance::Nothing,
         None => FaultTolerance::Undeclared,
         Some(Survives::Nothing) => FaultTolerance::Nothing,
         Some(Survives::Host | Survives::Zone) => FaultTolerance::HostOrZone,
@@ -208,36 +209,24 @@ pub(super) fn fault_tolerance(deployment: &Deployment) -> FaultTolerance {
 pub(super) const MIN_SENTINELS: usize = 3;
 
 /// The number of sentinels in the spec.
-pub(super) fn sentinel_count(set: &Deployment) -> usize {
-    set.spec.hosts.as_ref().map_or(0, |hosts| hosts.value.len()).max(set.nodes.len())
+pub(super) fn sentinel_count(set: &ServerSet) -> usize {
+    set.listed_hosts.map_or(0, |hosts| hosts.value).max(set.nodes.len())
 }
 
 /// Each Sentinel deployment with its monitor settings and its sentinel set. Skips those with unresolved sentinels.
-pub(super) fn monitored_deployments(
-    model: &Model,
-) -> impl Iterator<Item = (&Deployment, &Monitor, &Deployment)> {
-    model.servers().filter_map(|deployment| {
+pub(super) fn monitored_deployments<'m>(
+    fleet: &Fleet<'m>,
+) -> impl Iterator<Item = (&'m ServerSet, &'m Monitor, &'m ServerSet)> {
+    fleet.servers().filter_map(|deployment| {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
-        let set = sentinel_set(model, &monitor.sentinel_set.value)?;
+        let set = sentinel_set(fleet, &monitor.sentinel_set.value)?;
         Some((deployment, monitor, set))
     })
 }
 
 /// Where the sentinels of a set are listed.
-pub(super) fn sentinel_hosts_span(set: &Deployment) -> Span {
-    set.spec.hosts.as_ref().map_or(set.name.span, |hosts| hosts.span)
-}
-
-/// A numeric Sentinel setting for a deployment, with its span. `None` if it is not set or not a number; values such
-/// as `30s` are already reported.
-pub(super) fn numeric_sentinel_setting(monitor: &Monitor, name: &str) -> Option<(i64, Span)> {
-    let setting = monitor.settings.get(name)?;
-    let number = setting.first_arg()?.parse().ok()?;
-    // Sentinel reads `30s` as 30. The setting then holds that number, and the misreading has its own finding.
-    if monitor.misread_settings.contains(name) {
-        return None;
-    }
-    Some((number, setting.origin.span()?))
+pub(super) fn sentinel_hosts_span(set: &ServerSet) -> Span {
+    set.listed_hosts.map_or(set.name.span, |hosts| hosts.span)
 }
 
 /// Suggests a Sentinel setting for a monitored primary.

@@ -1,50 +1,44 @@
 //! Detects a cache with `noeviction`, which rejects writes when it is full.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_diagnostic::quoted_list;
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, Model, Node, Origin, ReadConfig};
+use cachewright_model::{Node, Origin, ServerSet};
 use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("cache-refuses-writes", group: Memory, level: Warning, enabled: ByDefault, needs: Intent);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
-            continue;
-        };
-        let refusing: Vec<&Node> =
-            deployment.nodes.iter().filter(|node| never_evicts(deployment, node)).collect();
-        let Some(first) = refusing.first() else { continue };
-        let name = &deployment.name.value;
-        let title = format!("the cache `{name}` refuses writes when it is full: it evicts nothing");
-        let origin = deployment.config_for(first).setting(MAXMEMORY_POLICY).map(|setting| setting.origin);
-        let mut diagnostic = match origin.and_then(Origin::span) {
-            Some(policy) => {
-                Diagnostic::new(RULE, policy, title).related(purpose.span, "declared as a cache here")
-            }
-            None => Diagnostic::new(RULE, purpose.span, title)
-                .note("`maxmemory-policy` is `noeviction` by default"),
-        };
-        if refusing.len() < deployment.nodes.len() {
-            let names: Vec<&str> = refusing.iter().map(|node| node.id.0.as_str()).collect();
-            diagnostic = diagnostic.note(format!("this affects {}", quoted_list(&names)));
-        }
-        diagnostics.push(
-            diagnostic
-                .suggest("evict the least recently used keys", MAXMEMORY_POLICY, "allkeys-lru")
-                .suggest("or, if a few keys stay popular", MAXMEMORY_POLICY, "allkeys-lfu")
-                .note("clients then get \"OOM command not allowed when used memory > 'maxmemory'\"")
-                .owned_by(name),
-        );
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    let Some(purpose) = set.intent.purpose.filter(|purpose| purpose.value == Purpose::Cache) else {
+        return;
+    };
+    let refusing: Vec<&Node> = set.nodes.iter().filter(|node| never_evicts(node)).collect();
+    let Some(first) = refusing.first() else { return };
+    let name = &set.name.value;
+    let title = format!("the cache `{name}` refuses writes when it is full: it evicts nothing");
+    let origin = first.config.setting(MAXMEMORY_POLICY).map(|setting| setting.origin);
+    let mut diagnostic = match origin.and_then(Origin::span) {
+        Some(policy) => cx.finding(policy, title).related(purpose.span, "declared as a cache here"),
+        None => cx.finding(purpose.span, title).note("`maxmemory-policy` is `noeviction` by default"),
+    };
+    if refusing.len() < set.nodes.len() {
+        let names: Vec<&str> = refusing.iter().map(|node| node.id.0.as_str()).collect();
+        diagnostic = diagnostic.note(format!("this affects {}", quoted_list(&names)));
     }
+    cx.report(
+        diagnostic
+            .suggest("evict the least recently used keys", MAXMEMORY_POLICY, "allkeys-lru")
+            .suggest("or, if a few keys stay popular", MAXMEMORY_POLICY, "allkeys-lfu")
+            .note("clients then get \"OOM command not allowed when used memory > 'maxmemory'\""),
+    );
 }
 
 /// Whether a node is limited and evicts nothing. `unlimited-memory` reports nodes without a limit.
-fn never_evicts<'m>(servers: &'m Deployment, node: &'m Node) -> bool {
-    let limited = servers.config_for(node).bytes(MAXMEMORY).is_some_and(|bytes| bytes > 0);
-    limited && servers.config_for(node).enum_value(MAXMEMORY_POLICY) == Some("noeviction")
+fn never_evicts<'m>(node: &'m Node) -> bool {
+    let limited = node.config.bytes(MAXMEMORY).is_some_and(|bytes| bytes > 0);
+    limited && node.config.enum_value(MAXMEMORY_POLICY) == Some("noeviction")
 }
 
 #[cfg(test)]

@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Span};
 use cachewright_model::{Model, identifier, url_variable};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("client-name-clash", group: Keyspaces, level: Error, enabled: Always, needs: Keyspaces);
+checks!(Spec(check));
 
 /// A Python name in the generated client.
 struct ClientName {
@@ -20,19 +21,19 @@ struct ClientName {
     span: Span,
 }
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    check_keyspaces(model, diagnostics);
+fn check(cx: &Context<'_>, model: &Model) {
+    check_keyspaces(cx, model);
 
-    let count_before_users = diagnostics.len();
-    report_name_clashes(package_names(model), IMPORTED_MODULES, diagnostics);
     // The name of a variable contains that of its user, so a clash of users would be reported twice.
-    if diagnostics.len() == count_before_users {
-        report_name_clashes(url_variables(model), ONLY_KEYWORDS, diagnostics);
+    let mut clashes = name_clashes(cx, package_names(model), IMPORTED_MODULES);
+    if clashes.is_empty() {
+        clashes = name_clashes(cx, url_variables(model), ONLY_KEYWORDS);
     }
+    cx.report_all(clashes);
 }
 
 /// Keyspaces and tags share one namespace. The parameters of each key have their own.
-fn check_keyspaces(model: &Model, diagnostics: &mut Diagnostics) {
+fn check_keyspaces(cx: &Context<'_>, model: &Model) {
     let mut objects = Vec::new();
     for (keyspace, deployment) in model.keyspaces_with_deployments() {
         objects.push(ClientName {
@@ -52,10 +53,10 @@ fn check_keyspaces(model: &Model, diagnostics: &mut Diagnostics) {
                 description: "a parameter".to_owned(),
                 span: key.span,
             });
-            report_name_clashes(parameters, ONLY_KEYWORDS, diagnostics);
+            cx.report_all(name_clashes(cx, parameters, ONLY_KEYWORDS));
         }
     }
-    report_name_clashes(objects, RUNTIME_NAMES, diagnostics);
+    cx.report_all(name_clashes(cx, objects, RUNTIME_NAMES));
 }
 
 /// The Python package of each user.
@@ -92,11 +93,12 @@ const IMPORTED_MODULES: &str = "abc asyncio atexit collections contextlib copy d
     threading time token types typing urllib uuid zlib";
 
 /// Reports reserved names, and names that two different things share. `reserved` is separated by spaces.
-fn report_name_clashes(
+fn name_clashes(
+    cx: &Context<'_>,
     names: impl IntoIterator<Item = ClientName>,
     reserved: &str,
-    diagnostics: &mut Diagnostics,
-) {
+) -> Vec<Diagnostic> {
+    let mut clashes = Vec::new();
     let mut seen = BTreeMap::new();
     for ClientName { name, description, span } in names {
         let (first, first_span) = seen.entry(name.clone()).or_insert((description.clone(), span));
@@ -104,14 +106,13 @@ fn report_name_clashes(
         // The same description means the same thing, such as a tag that several keyspaces use.
         if *first != description {
             let title = format!("{description} and {first} are both called `{name}` in clients");
-            diagnostics.push(
-                Diagnostic::new(RULE, span, title)
-                    .related(*first_span, "the other one")
-                    .help("rename one of them"),
+            clashes.push(
+                cx.finding(span, title).related(*first_span, "the other one").help("rename one of them"),
             );
         } else if !name.starts_with(char::is_alphabetic) || is_reserved {
             let title = format!("{description} cannot be called `{name}` in a Python client");
-            diagnostics.push(Diagnostic::new(RULE, span, title).help("rename it"));
+            clashes.push(cx.finding(span, title).help("rename it"));
         }
     }
+    clashes
 }

@@ -6,13 +6,12 @@
 
 mod urls;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Span};
+use crate::runtime::hosted_runtime;
+use cachewright_diagnostic::{Diagnostic, Fact, Facts, Span};
 use cachewright_model::access::{Reachability, node_reachability, refuses_other_hosts};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind};
 use cachewright_model::runtime::Runtime;
-use cachewright_model::{
-    Deployment, EffectiveConfig, Model, Node, Origin, ReadConfig, Topology, is_loopback,
-};
+use cachewright_model::{Fleet, Node, Origin, Server, ServerSet, Topology, is_loopback};
 use cachewright_servers::names::{
     BIND, CLUSTER_ANNOUNCE_IP, PROTECTED_MODE, REPLICA_ANNOUNCE_IP, REQUIREPASS, UNIXSOCKET,
 };
@@ -21,42 +20,45 @@ use super::ignored_variable::{may_be_lost, password_help};
 use super::peers_locked_out::refusing_peers;
 use crate::access::{has_invalid_auth_settings, password_step};
 use crate::failover::{ObstacleKind, ObstacleRule, client_losses};
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings & ProtectedMode | Links, tag: Disruptive);
+checks!(Fleet(check));
 inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| kind == ObstacleKind::ClientLogin });
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let future_links = model.links_where(|kind| matches!(kind, LinkKind::FutureReplication));
-    diagnostics.extend(future_links.iter().filter_map(check_successor));
-    diagnostics.extend(model.peers.iter().flat_map(urls::check));
+fn check(cx: &Context<'_>) {
+    let future_links = cx.fleet.links_where(|kind| matches!(kind, LinkKind::FutureReplication));
+    cx.report_all(future_links.iter().filter_map(|link| check_successor(cx, link)));
+    cx.report_all(cx.fleet.peers.iter().flat_map(|peer| urls::check(cx, peer)));
     // The rule also runs on inputs that only show the links between servers. The rest needs their settings.
-    if !model.knowledge.known.includes(Facts::of(&[Fact::Settings, Fact::ProtectedMode])) {
+    if !cx.fleet.knowledge.known.includes(Facts::of(&[Fact::Settings, Fact::ProtectedMode])) {
         return;
     }
-    if model.runtime.as_ref().is_some_and(Runtime::is_container) {
-        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
+    if hosted_runtime(cx.fleet).is_some_and(Runtime::is_container) {
+        return cx
+            .report_all(HostedServer::new(cx.fleet).as_ref().and_then(|server| check_container(cx, server)));
     }
     // If peers are refused too, `peers-locked-out` reports the same cause.
-    let reported = refusing_peers(model);
-    for deployment in model.servers() {
-        if !has_invalid_auth_settings(deployment) && !reported.contains(&deployment.name.span) {
-            diagnostics.extend(check_deployment(model, deployment));
+    let reported = refusing_peers(cx.fleet);
+    for set in cx.fleet.servers() {
+        if !has_invalid_auth_settings(set) && !reported.contains(&set.name.span) {
+            cx.report_all(check_deployment(cx, set));
         }
     }
 }
 
 /// Reports a replica whose users would lock out the clients of its primary. Only existing servers can have this
 /// problem: a spec gives all servers of a set the same users.
-fn check_successor(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_successor(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     // After a failover, the old primary connects to its successor as a replica, so it is the link's client.
     let Link { client: primary, server: successor, .. } = link;
     let primary_peer = primary.peer().filter(|peer| peer.replicaof().is_none())?;
-    let losses = client_losses(primary_peer.users.as_ref()?, successor.peer()?.users.as_ref()?);
+    let losses = client_losses(primary_peer.users()?, successor.peer()?.users()?);
     let loss = losses.first()?;
     let title = format!("if {successor} takes over from {primary}, {loss}");
-    let diagnostic = Diagnostic::new(RULE, user_span(successor, loss.user), title)
+    let diagnostic = cx
+        .finding(user_span(successor, loss.user), title)
         .related(user_span(primary, loss.user), "the user on the primary")
         .help("give all servers of the set the same users")
         .note("a replica gets the data of its primary, but not its users");
@@ -65,35 +67,35 @@ fn check_successor(link: &Link<'_>) -> Option<Diagnostic> {
 
 /// Where a server declares the user `name`, or else its `requirepass`.
 fn user_span(server: &LinkEnd<'_>, name: &str) -> Span {
-    match server.config.deployment.user(name) {
+    match server.set.user(name) {
         Some(user) => user.name.span,
-        None => server.config.setting_or_node_span(REQUIREPASS),
+        None => server.setting_or_node_span(REQUIREPASS),
     }
 }
 
 /// Whether a node is set up for clients on other hosts, but its protected mode refuses them.
-fn refuses_expected_clients(model: &Model, deployment: &Deployment, node: &Node) -> bool {
-    let listens_on_network = node_reachability(model, &deployment.shared_settings, node)
+fn refuses_expected_clients(fleet: &Fleet<'_>, set: &ServerSet, node: &Node) -> bool {
+    let listens_on_network = node_reachability(fleet.host(node.host), &node.config)
         .is_some_and(|reach| reach > Reachability::Host);
     // Without `bind`, the operator expects the server to be local, unless it is in a container.
     // A spec says the same with the server's default on a host that only has a loopback address.
-    let binds_for_others = deployment
-        .setting(node, BIND)
-        .is_some_and(|bind| !(model.host(node.host).is_loopback() && deployment.is_default(bind)));
-    let is_meant_for_others = binds_for_others
-        || deployment.platform().has_containers()
-        || announces_remote_address(deployment.config_for(node));
-    listens_on_network && is_meant_for_others && refuses_other_hosts(deployment, node)
+    let binds_for_others = node
+        .config
+        .setting(BIND)
+        .is_some_and(|bind| !(fleet.host(node.host).is_loopback() && node.config.is_default(bind)));
+    let is_meant_for_others =
+        binds_for_others || set.platform.has_containers() || announces_remote_address(set.server(node));
+    listens_on_network && is_meant_for_others && refuses_other_hosts(set, node)
 }
 
-fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let node = deployment.nodes.iter().find(|node| refuses_expected_clients(model, deployment, node))?;
-    let name = &deployment.name;
+fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
+    let node = set.nodes.iter().find(|node| refuses_expected_clients(cx.fleet, set, node))?;
+    let name = &set.name;
     let title = format!(
         "`{}` refuses clients on other hosts: protected mode is on, and the default user has no password",
         name.value
     );
-    let help = match deployment.topology {
+    let help = match set.topology {
         Topology::Standalone => "declare `users`, or set `requirepass = { env = \"…\" }` under `config`",
         _ => {
             "declare `users` and `replication`, or one password for all: `replication = { password = { env = \"…\" } }`"
@@ -101,15 +103,16 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     };
     // A line written by hand is the best place to point at.
     let explicit_span = [PROTECTED_MODE, BIND].into_iter().find_map(|directive| {
-        match deployment.setting(node, directive)?.origin {
+        match node.config.setting(directive)?.origin {
             Origin::Derived(..) => None,
             origin => origin.span(),
         }
     });
     let span = explicit_span.unwrap_or(name.span);
-    let diagnostic = Diagnostic::new(RULE, span, title)
-        .related(model.host(node.host).address.span, format!("`{}` listens on this address", node.id))
-        .help_for_files(format!("{}, and give the password to the clients", password_step(deployment)))
+    let diagnostic = cx
+        .finding(span, title)
+        .related(cx.fleet.host(node.host).address.span, format!("`{}` listens on this address", node.id))
+        .help_for_files(format!("{}, and give the password to the clients", password_step(set)))
         .help_for_spec(help)
         // A plain redis.conf does not show who can reach the host, so this could open its server to anyone.
         .help_for_spec(
@@ -124,19 +127,19 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
 }
 
 /// Whether it tells clients, peers or sentinels to connect to it from elsewhere.
-fn announces_remote_address(server: EffectiveConfig<'_>) -> bool {
+fn announces_remote_address(server: Server<'_>) -> bool {
     let mut addresses =
-        [CLUSTER_ANNOUNCE_IP, REPLICA_ANNOUNCE_IP].into_iter().filter_map(|name| server.text(name));
+        [CLUSTER_ANNOUNCE_IP, REPLICA_ANNOUNCE_IP].into_iter().filter_map(|name| server.config.text(name));
     addresses.any(|address| !is_loopback(address))
 }
 
-fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let config = server.redis()?;
+fn check_container(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
+    server.redis()?;
     // Without a published port, clients must still come from outside if no other container shares the network and there
     // is no Unix socket.
     let has_remote_clients = server.published_port().is_some()
         || (server.runtime.is_alone_on_network() && server.is_unset(UNIXSOCKET));
-    let refuses = !server.requires_login()? && refuses_other_hosts(config.deployment, config.node);
+    let refuses = !server.requires_login()? && refuses_other_hosts(server.set, server.node);
     // Other rules report a `bind` to loopback, and a password that never reaches the server.
     let has_other_finding = server.loopback_bind().is_some() || may_be_lost(server, REQUIREPASS);
     if !has_remote_clients || !refuses || has_other_finding {
@@ -149,7 +152,7 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
         "{server} refuses clients outside its container: protected mode is on, and it has no password"
     );
     Some(
-        Diagnostic::new(RULE, span, title)
+        cx.finding(span, title)
             .help(password_help(server))
             .note("clients get \"DENIED …\", while a health check inside the container passes"),
     )

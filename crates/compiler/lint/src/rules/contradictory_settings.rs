@@ -1,7 +1,8 @@
 //! Detects combinations of settings with which a server does not start.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Suggestion, builtin};
-use cachewright_model::{Deployment, Model, Node, ReadConfig};
+use cachewright_diagnostic::{Diagnostic, Help, Suggestion, builtin};
+use cachewright_model::Part;
+use cachewright_model::{Node, ServerSet};
 use cachewright_servers::names::{
     ACLFILE, BIND, CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_ENABLED, CLUSTER_PORT, PORT, REPLICAOF,
     TLS_CLUSTER, TLS_PORT, TLS_REPLICATION, UNIXSOCKET, USER,
@@ -9,45 +10,47 @@ use cachewright_servers::names::{
 use cachewright_servers::value::StartupError;
 
 use crate::nodes::startup_errors;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!(builtin::CONTRADICTORY_SETTINGS);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in model.servers_and_sentinels() {
+fn check(cx: &Context<'_>) {
+    for servers in cx.fleet.servers_and_sentinels() {
         for (problem, node) in startup_errors(servers) {
             // If the spec has a `tls` table but the build lacks TLS, `incomplete-tls` reports it.
-            if problem == StartupError::TlsNotBuilt && servers.spec.tls.is_some() {
+            if problem == StartupError::TlsNotBuilt && servers.lacks(&[Part::Tls]) {
                 continue;
             }
             if let Some(problem) = contradiction(problem)
-                && !servers.has_invalid(problem.directives)
+                && !servers.is_unknown(problem.directives)
             {
-                diagnostics.push(diagnose(servers, node, &problem));
+                cx.report(diagnose(cx, servers, node, &problem));
             }
         }
     }
-    diagnostics.extend(model.servers().filter_map(check_cluster_bus));
+    cx.report_all(cx.fleet.servers().filter_map(|item| check_cluster_bus(cx, item)));
 }
 
 /// From Redis 8.12 on, a node refuses to start if its bus has neither TLS nor a setting that accepts that.
-fn check_cluster_bus(deployment: &Deployment) -> Option<Diagnostic> {
-    let server = deployment.configs().find(|server| {
-        server.bool_equals(CLUSTER_ENABLED, true)
-            && server.bool_equals(TLS_CLUSTER, false)
-            && server.bool_equals(CLUSTER_BUS_PORT_PROTECTED_MODE, true)
+fn check_cluster_bus(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
+    let server = set.servers().find(|server| {
+        server.config.bool_equals(CLUSTER_ENABLED, true)
+            && server.config.bool_equals(TLS_CLUSTER, false)
+            && server.config.bool_equals(CLUSTER_BUS_PORT_PROTECTED_MODE, true)
     })?;
-    let span = server.span(CLUSTER_BUS_PORT_PROTECTED_MODE).unwrap_or(deployment.version_span);
-    let title = format!("the nodes of {deployment} refuse to start: their cluster bus has no TLS");
+    let span = server.config.span(CLUSTER_BUS_PORT_PROTECTED_MODE).unwrap_or(set.version_span);
+    let title = format!("the nodes of {set} refuse to start: their cluster bus has no TLS");
     let accept = "or, if a firewall lets only trusted hosts reach the bus port, add this";
     let setting = || Suggestion::set(CLUSTER_BUS_PORT_PROTECTED_MODE, false);
-    let diagnostic = Diagnostic::new(RULE, span, title)
+    let diagnostic = cx
+        .finding(span, title)
         .help_for_spec("declare a `tls` table: nodes then use TLS among themselves")
         .help_for_spec(Help::new(format!("{accept} to `config`"), setting()))
         .help_for_files("set `tls-cluster yes` on all nodes")
         .help_for_files(Help::new(accept, setting()))
         .note("anyone who can reach the bus port can join the cluster, and read, change or delete all data");
-    Some(diagnostic.owned_by(&deployment.name))
+    Some(diagnostic.owned_by(&set.name))
 }
 
 /// How a contradiction is reported.
@@ -121,15 +124,15 @@ fn contradiction(problem: StartupError) -> Option<Contradiction> {
     Some(contradiction)
 }
 
-fn diagnose(servers: &Deployment, node: &Node, problem: &Contradiction) -> Diagnostic {
+fn diagnose(cx: &Context<'_>, servers: &ServerSet, node: &Node, problem: &Contradiction) -> Diagnostic {
     // The first directive that is set gets the main label, and the others are related to it.
     let mut spans = problem.directives.iter().filter_map(|name| {
-        let setting = servers.setting(node, name)?;
+        let setting = node.config.setting(name)?;
         Some((*name, setting.origin.span()?))
     });
     let title = format!("{servers} {}", problem.description);
     let (first, primary_span) = spans.next().unwrap_or(("", node.span));
-    let mut diagnostic = Diagnostic::new(RULE, primary_span, title).help(&problem.help);
+    let mut diagnostic = cx.finding(primary_span, title).help(&problem.help);
     for (name, span) in spans.filter(|(_, span)| *span != primary_span) {
         diagnostic = diagnostic.related(span, format!("`{name}` is set here"));
     }

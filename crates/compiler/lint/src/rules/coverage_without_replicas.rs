@@ -1,48 +1,43 @@
 //! Detects a cache cluster without replicas that requires full coverage, so one failed node stops all.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::failover::replication_groups;
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, Model, ReadConfig, Topology};
+use cachewright_model::{ServerSet, Topology};
 use cachewright_servers::names::CLUSTER_REQUIRE_FULL_COVERAGE;
 
 use crate::failover::{FaultTolerance, fault_tolerance};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("coverage-without-replicas", group: Topology, level: Warning, enabled: ByDefault, needs: Intent & Shards);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        diagnostics.extend(check_deployment(deployment));
-    }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    cx.report_all(check_deployment(cx, set));
 }
 
-fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
-    let Topology::Cluster { shards } = &deployment.topology else { return None };
-    let is_cache = deployment.spec.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
+fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
+    let Topology::Cluster { shards } = &set.topology else { return None };
+    let is_cache = set.intent.purpose.is_some_and(|purpose| purpose.value == Purpose::Cache);
     let has_no_replicas =
-        shards.len() > 1 && replication_groups(deployment).iter().all(|(_, replicas)| replicas.is_empty());
+        shards.len() > 1 && replication_groups(set).iter().all(|(_, replicas)| replicas.is_empty());
     // `does-not-survive` checks deployments with `survives`.
-    let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-    if !is_cache
-        || !has_no_replicas
-        || declares_survives
-        || deployment.has_invalid(&[CLUSTER_REQUIRE_FULL_COVERAGE, "config", "profiles"])
+    let declares_survives = fault_tolerance(set) != FaultTolerance::Undeclared;
+    if !is_cache || !has_no_replicas || declares_survives || set.is_unknown(&[CLUSTER_REQUIRE_FULL_COVERAGE])
     {
         return None;
     }
     let server =
-        deployment.configs().find(|server| server.boolean(CLUSTER_REQUIRE_FULL_COVERAGE) == Some(true))?;
-    let topology_span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
-    let span = server.span(CLUSTER_REQUIRE_FULL_COVERAGE).unwrap_or(topology_span);
-    let name = &deployment.name.value;
+        set.servers().find(|server| server.config.boolean(CLUSTER_REQUIRE_FULL_COVERAGE) == Some(true))?;
+    let topology_span = set.topology_span.unwrap_or(set.name.span);
+    let span = server.config.span(CLUSTER_REQUIRE_FULL_COVERAGE).unwrap_or(topology_span);
+    let name = &set.name.value;
     let title = format!("one failed server of `{name}` stops all of them: its shards have no replicas");
     Some(
-        Diagnostic::new(RULE, span, title)
+        cx.finding(span, title)
             .suggest("let the other servers keep answering", CLUSTER_REQUIRE_FULL_COVERAGE, false)
             .help("or give each shard a replica with `replicas = 1`")
-            .note("until it is back, the others answer \"CLUSTERDOWN The cluster is down\"")
-            .owned_by(name),
+            .note("until it is back, the others answer \"CLUSTERDOWN The cluster is down\""),
     )
 }
 

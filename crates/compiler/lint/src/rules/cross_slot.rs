@@ -1,13 +1,13 @@
 //! Detects keyspaces that are used atomically in a cluster but have no common hash tag.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::{Keyspace, Model};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("cross-slot", group: Keyspaces, level: Error, enabled: ByDefault, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for (keyspace, deployment) in
         model.keyspaces_with_deployments().filter(|(_, deployment)| deployment.in_cluster())
     {
@@ -24,8 +24,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 "`{}` and `{}` have no common hash tag, so using them together fails",
                 keyspace.name.value, name.value
             );
-            let diagnostic = Diagnostic::new(RULE, name.span, title).related(other.key.span, "the other key");
-            diagnostics.push(
+            let diagnostic = cx.finding(name.span, title).related(other.key.span, "the other key");
+            cx.report(
                 diagnostic
                     .help(hash_tag_help(keyspace, other))
                     .note("this renames the keys: copy existing data first")

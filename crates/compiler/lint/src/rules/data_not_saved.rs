@@ -1,54 +1,56 @@
 //! Detects stores and queues with neither snapshots nor an append-only file, and servers that never load what they save.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig};
+use cachewright_diagnostic::{Diagnostic, Level};
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{APPENDONLY, PRELOAD_FILE, SAVE};
 
 use crate::nodes::{describe_nodes, durable_purpose, matching_nodes, replica_sets};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("data-not-saved", group: Durability, level: Error, enabled: ByDefault, needs: Settings);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| deployment.all_nodes_resolved) {
-        diagnostics.extend(check_deployment(deployment).or_else(|| check_preload(deployment)));
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if !set.all_nodes_resolved {
+        return;
     }
+    cx.report_all(check_deployment(cx, set).or_else(|| check_preload(cx, set)));
 }
 
 /// Reports a `preload-file` on servers that also save. On those that do not, it is a valid way to start a cache warm.
-fn check_preload(deployment: &Deployment) -> Option<Diagnostic> {
-    let nodes = matching_nodes(deployment, |server| {
-        server.text(PRELOAD_FILE).is_some() && server.persists() == Some(true)
+fn check_preload(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
+    let nodes = matching_nodes(set, |server| {
+        server.config.text(PRELOAD_FILE).is_some() && server.config.persists() == Some(true)
     });
     let span = nodes.first()?.setting_or_node_span(PRELOAD_FILE);
     let title = format!("{} goes back to its `preload-file` at every start", describe_nodes(&nodes));
-    let diagnostic = Diagnostic::new(RULE, span, title)
+    let diagnostic = cx
+        .finding(span, title)
         .help("remove the setting once the data is restored and saved")
-        .note("the server loads this file instead of what it has saved, so it loses all writes since then")
-        .owned_by(&deployment.name);
-    let level = if durable_purpose(deployment).is_some() { Level::Error } else { Level::Warning };
+        .note("the server loads this file instead of what it has saved, so it loses all writes since then");
+    let level = if durable_purpose(set).is_some() { Level::Error } else { Level::Warning };
     Some(Diagnostic { level, ..diagnostic })
 }
 
-fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
-    let purpose = durable_purpose(deployment)?;
-    let nodes: Vec<EffectiveConfig<'_>> = replica_sets(deployment)
+fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
+    let purpose = durable_purpose(set)?;
+    let nodes: Vec<Server<'_>> = replica_sets(set)
         .into_iter()
-        .filter(|group| group.iter().all(|server| server.persists() == Some(false)))
+        .filter(|group| group.iter().all(|server| server.config.persists() == Some(false)))
         .flatten()
         .collect();
     let first = nodes.first()?;
-    let span = first.span(SAVE).or_else(|| first.span(APPENDONLY));
+    let span = first.config.span(SAVE).or_else(|| first.config.span(APPENDONLY));
     let title =
         format!("{} saves nothing, but is declared as a {}", describe_nodes(&nodes), purpose.value.name());
-    let mut diagnostic = Diagnostic::new(RULE, span.unwrap_or(purpose.span), title)
-        .help("write `appendonly = true` under `config`");
+    let mut diagnostic =
+        cx.finding(span.unwrap_or(purpose.span), title).help("write `appendonly = true` under `config`");
     if span.is_some() {
         diagnostic = diagnostic.related(purpose.span, "the purpose is set here");
     } else {
         diagnostic = diagnostic.note("Redis 6.0 has no default save points when it is started with a file");
     }
-    Some(diagnostic.note("it starts empty after every restart").owned_by(&deployment.name))
+    Some(diagnostic.note("it starts empty after every restart"))
 }
 
 #[cfg(test)]

@@ -6,19 +6,20 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, builtin, pluralize};
+use cachewright_diagnostic::{Diagnostic, Spanned, builtin, pluralize};
 use cachewright_model::failover::{MIN_PRIMARIES, can_be_primary};
 use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, Model, Topology};
+use cachewright_model::{Fleet, ServerSet, Topology};
 
 use crate::failover::{
     ConfiguredSet, Failover, FailureDomain, ObstacleKind, ReplicationGroupsByHost, failure_domains,
     help_to_spread_primaries, majority, min_replicas_to_write,
 };
 use crate::nodes::sentinel_set;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!(builtin::DOES_NOT_SURVIVE);
+checks!(Servers(check));
 
 /// Why a failure is not survived, and what would help.
 struct Outage {
@@ -26,26 +27,24 @@ struct Outage {
     help: String,
 }
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        diagnostics.extend(check_deployment(model, deployment));
-    }
+fn check(cx: &Context<'_>, deployment: &ServerSet) {
+    cx.report_all(check_deployment(cx, deployment));
 }
 
 /// Whether this rule reports the deployment. Other rules use it to avoid reporting the same cause again.
-pub(super) fn is_violated(model: &Model, deployment: &Deployment) -> bool {
-    check_deployment(model, deployment).is_some()
+pub(super) fn is_violated(cx: &Context<'_>, deployment: &ServerSet) -> bool {
+    check_deployment(cx, deployment).is_some()
 }
 
-fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let survives = deployment.spec.survives.filter(|survives| survives.value != Survives::Nothing)?;
-    if deployment.all_nodes_resolved { simulate_failures(model, deployment, survives) } else { None }
+fn check_deployment(cx: &Context<'_>, deployment: &ServerSet) -> Option<Diagnostic> {
+    let survives = deployment.intent.survives.filter(|survives| survives.value != Survives::Nothing)?;
+    if deployment.all_nodes_resolved { simulate_failures(cx, deployment, survives) } else { None }
 }
 
 /// Fails each domain in turn, and reports all outages in one finding.
 fn simulate_failures(
-    model: &Model,
-    deployment: &Deployment,
+    cx: &Context<'_>,
+    deployment: &ServerSet,
     survives: Spanned<Survives>,
 ) -> Option<Diagnostic> {
     let name = &deployment.name.value;
@@ -60,44 +59,44 @@ fn simulate_failures(
     if let Some(reason) = no_failover {
         let title = format!("`{name}` does not survive the failure of a {kind}: {reason}");
         let help = "use `topology = \"sentinel\"` or `\"cluster\"`, or write `survives = \"nothing\"`";
-        return Some(Diagnostic::new(RULE, survives.span, title).help(help).owned_by(name));
+        return Some(cx.finding(survives.span, title).help(help));
     }
 
-    let domains = failure_domains(model, deployment, survives.value);
-    let outages = find_outages(model, deployment, &domains, survives.value);
+    let domains = failure_domains(cx.fleet, deployment, survives.value);
+    let outages = find_outages(cx.fleet, deployment, &domains, survives.value);
 
     // The first outage is the title, and the others become notes.
     let ((domain, outage), other_outages) = outages.split_first()?;
     let title = format!("`{name}` does not survive {}: {}", domain.describe_failure(), outage.reason);
-    let mut diagnostic = Diagnostic::new(RULE, survives.span, title).help(&outage.help);
+    let mut diagnostic = cx.finding(survives.span, title).help(&outage.help);
     for (reason, domains) in group_by_reason(other_outages) {
         let suffix = if reason == outage.reason { String::new() } else { format!(": {reason}") };
         diagnostic = diagnostic
             .note(format!("it does not survive the failure of {} either{suffix}", domains.join(" or ")));
     }
-    Some(diagnostic.owned_by(name))
+    Some(diagnostic)
 }
 
 /// The first host or zone whose failure a deployment with replicas does not survive, whatever it declares: "does not
 /// survive the failure of the host `a`: …". Without Sentinel, it is enough that an operator could fail over.
-pub fn first_outage(model: &Model, deployment: &Deployment, kind: Survives) -> Option<String> {
-    let domains = failure_domains(model, deployment, kind);
-    let (domain, outage) = find_outages(model, deployment, &domains, kind).into_iter().next()?;
+pub fn first_outage(fleet: &Fleet<'_>, deployment: &ServerSet, kind: Survives) -> Option<String> {
+    let domains = failure_domains(fleet, deployment, kind);
+    let (domain, outage) = find_outages(fleet, deployment, &domains, kind).into_iter().next()?;
     Some(format!("does not survive {}: {}", domain.describe_failure(), outage.reason))
 }
 
 fn find_outages<'d, 'm>(
-    model: &Model,
-    deployment: &Deployment,
+    fleet: &Fleet<'_>,
+    deployment: &ServerSet,
     domains: &'d [FailureDomain<'m>],
     survives: Survives,
 ) -> Vec<(&'d FailureDomain<'m>, Outage)> {
     let groups = ReplicationGroupsByHost::new(deployment);
-    let set = ConfiguredSet::new(model, deployment);
+    let set = ConfiguredSet::new(fleet, deployment);
     let mut outages = Vec::new();
     for domain in domains {
         let simulation =
-            Simulation { model, deployment, set: &set, domain, domain_count: domains.len(), survives };
+            Simulation { fleet, deployment, set: &set, domain, domain_count: domains.len(), survives };
         outages.extend(simulation.find_outage(&groups).map(|outage| (domain, outage)));
     }
     outages
@@ -117,8 +116,8 @@ fn group_by_reason<'b>(outages: &'b [(&FailureDomain<'_>, Outage)]) -> Vec<(&'b 
 
 /// A deployment while the hosts of one domain are down.
 struct Simulation<'s> {
-    model: &'s Model,
-    deployment: &'s Deployment,
+    fleet: &'s Fleet<'s>,
+    deployment: &'s ServerSet,
     set: &'s ConfiguredSet<'s>,
     domain: &'s FailureDomain<'s>,
     /// How many domains of this kind there are.
@@ -130,7 +129,7 @@ impl Simulation<'_> {
     /// The first reason why the deployment stops working without this domain. `None` if it survives.
     fn find_outage(&self, groups: &ReplicationGroupsByHost) -> Option<Outage> {
         if let Topology::Sentinel { monitor, .. } = &self.deployment.topology {
-            let set = sentinel_set(self.model, &monitor.sentinel_set)?;
+            let set = sentinel_set(self.fleet, &monitor.sentinel_set)?;
             // The quorum is not reached even without a failure, which `impossible-quorum` reports.
             if !super::impossible_quorum::is_quorum_reachable(monitor, set) {
                 return None;
@@ -183,13 +182,13 @@ impl Simulation<'_> {
 
         if !self.is_lost(primary) {
             // The primary survives, but may have lost the replicas that it needs to accept writes.
-            let required = min_replicas_to_write(&deployment.config_for(deployment.nodes.get(primary)?))?;
+            let required = min_replicas_to_write(&deployment.server(deployment.nodes.get(primary)?))?;
             let required = usize::try_from(required).ok().filter(|required| *required > left)?;
             return Some(too_few_replicas(&subject, required, left));
         }
         if left == 0 {
             let nodes = replicas.iter().chain([&primary]).filter_map(|index| deployment.nodes.get(*index));
-            let machines: BTreeSet<&str> = nodes.map(|node| self.model.machine_address(node.host)).collect();
+            let machines: BTreeSet<&str> = nodes.map(|node| self.fleet.machine_address(node.host)).collect();
             // `replica-placement` already reports replicas on the machine of their primary.
             if !replicas.is_empty() && machines.len() == 1 {
                 return None;

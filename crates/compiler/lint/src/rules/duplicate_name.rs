@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, builtin};
+use cachewright_diagnostic::{Span, builtin};
 use cachewright_model::{Deployment, Model, Monitor, Topology};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!(builtin::DUPLICATE_NAME);
+checks!(Spec(check));
 
 /// Reports a `master-name` that is used twice in one sentinel set. Lowering reports duplicate deployment names.
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
     for deployment in model.servers() {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
@@ -22,8 +23,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             "the sentinels `{}` watch two primaries called `{}`",
             monitor.sentinel_set.value, monitor.master_name
         );
-        diagnostics.push(
-            Diagnostic::new(RULE, span, title)
+        cx.report(
+            cx.finding(span, title)
                 .related(other, "the other one")
                 .help("set a different `master-name` for one of them")
                 .note("Sentinel does not start with it (\"Duplicate master name\")")

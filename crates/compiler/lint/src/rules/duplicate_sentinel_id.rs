@@ -1,15 +1,14 @@
 //! Detects sentinels with the same `myid`, usually from copying a file that a sentinel has rewritten.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
 use cachewright_model::peers::{Link, LinkKind};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("duplicate-sentinel-id", group: Topology, level: Error, enabled: ByDefault, needs: Addresses);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for Link { client, server, .. } in model.links_where(|kind| matches!(kind, LinkKind::Voting { .. })) {
+fn check(cx: &Context<'_>) {
+    for Link { client, server, .. } in cx.fleet.links_where(|kind| matches!(kind, LinkKind::Voting { .. })) {
         let (Some(client), Some(server)) = (client.peer(), server.peer()) else { continue };
         let (Some(id), Some(earlier)) = (&client.sentinel_id, &server.sentinel_id) else { continue };
         // Each pair has a link in both directions. Report the later of the two lines.
@@ -17,16 +16,12 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         let diagnostic = if client.name == server.name {
-            Diagnostic::new(
-                RULE,
-                id.span,
-                format!("all sentinels of `{}` have the same ID", client.name.value),
-            )
+            cx.finding(id.span, format!("all sentinels of `{}` have the same ID", client.name.value))
         } else {
             let title = format!("`{}` has the same ID as `{}`", client.name.value, server.name.value);
-            Diagnostic::new(RULE, id.span, title).related(earlier.span, "first used here")
+            cx.finding(id.span, title).related(earlier.span, "first used here")
         };
-        diagnostics.push(
+        cx.report(
             diagnostic
                 .help("remove the line: a sentinel creates its own ID at its first start")
                 .note("they count as one sentinel, so a failover may not get enough votes"),

@@ -1,20 +1,20 @@
 //! Detects keyspaces whose values are just too large for the server's compact encoding, such as a listpack, so that
 //! raising a limit would save much memory.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 use cachewright_model::sizing::savings;
 use cachewright_servers::value::format_bytes;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("encoding-limit-too-low", group: Keyspaces, level: Info, enabled: ByDefault, needs: Keyspaces);
+checks!(Spec(check));
 
 /// Smaller savings are not worth a setting.
 const MIN_SAVED_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
 const MIN_RATIO: f64 = 1.25;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for deployment in model.servers() {
         for saving in savings(model, deployment) {
             let saved = saving.before - saving.after;
@@ -40,7 +40,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let name = &saving.keyspace.name;
             let title =
                 format!("with {}, `{}` takes {ratio:.1} times the memory", causes.join(" and "), name.value);
-            let mut diagnostic = Diagnostic::new(RULE, name.span, title).owned_by(&deployment.name);
+            let mut diagnostic = cx.finding(name.span, title).owned_by(&deployment.name);
 
             // A second suggestion continues the first.
             let help = format!(
@@ -52,7 +52,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 let text = if index == 0 { help.as_str() } else { "and" };
                 diagnostic = diagnostic.suggest(text, setting, i128::from(limit));
             }
-            diagnostics.push(diagnostic.note("existing keys only shrink when they are rewritten or loaded"));
+            cx.report(diagnostic.note("existing keys only shrink when they are rewritten or loaded"));
         }
     }
 }

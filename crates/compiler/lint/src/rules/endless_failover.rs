@@ -1,59 +1,59 @@
 //! Detects Sentinel settings with which a failover always runs into its timeout.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Help};
-use cachewright_model::{Deployment, Model, Monitor};
+use cachewright_diagnostic::Spanned;
+use cachewright_diagnostic::{Diagnostic, Help};
+use cachewright_model::{Monitor, ServerSet};
 use cachewright_servers::names::{FAILOVER_TIMEOUT, PARALLEL_SYNCS};
 
-use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
-use crate::rule;
+use crate::failover::{monitored_deployments, sentinel_suggestion};
+use crate::{Context, checks, rule};
 
 rule!("endless-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings | Roles);
+checks!(Fleet(check));
 
 /// Sentinel asks for `INFO` once a second during a failover (sentinelSendPeriodicCommands).
-const MIN_TIMEOUT_MS: i64 = 1000;
+const MIN_TIMEOUT_MS: i128 = 1000;
 
-const DEFAULT_TIMEOUT_MS: i64 = 180_000;
+const DEFAULT_TIMEOUT_MS: i128 = 180_000;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, monitor, _) in monitored_deployments(model) {
-        let replicas = deployment.nodes.len().saturating_sub(1);
-        diagnostics.extend(check_timeout(deployment, monitor));
+fn check(cx: &Context<'_>) {
+    for (set, monitor, _) in monitored_deployments(cx.fleet) {
+        let replicas = set.nodes.len().saturating_sub(1);
+        cx.report_all(check_timeout(cx, set, monitor));
         // A single replica is promoted, so no replica is left to resync.
-        if deployment.all_nodes_resolved && replicas > 1 {
-            diagnostics.extend(check_parallel_syncs(deployment, monitor));
+        if set.all_nodes_resolved && replicas > 1 {
+            cx.report_all(check_parallel_syncs(cx, set, monitor));
         }
     }
 }
 
-fn check_timeout(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
-    let name = &deployment.name.value;
-    let (number, span) =
-        numeric_sentinel_setting(monitor, FAILOVER_TIMEOUT).filter(|(number, _)| *number < MIN_TIMEOUT_MS)?;
+fn check_timeout(cx: &Context<'_>, set: &ServerSet, monitor: &Monitor) -> Option<Diagnostic> {
+    let name = &set.name.value;
+    let Spanned { value: number, span } =
+        monitor.number(FAILOVER_TIMEOUT).filter(|number| number.value < MIN_TIMEOUT_MS)?;
     let title =
         format!("failovers of `{name}` time out after {number} milliseconds: `failover-timeout` is {number}");
     // A value below 600 (ten minutes in seconds) was probably meant as seconds instead of milliseconds.
     let seconds = if (1..600).contains(&number) { number } else { 60 };
-    let suggestion = sentinel_suggestion(monitor, FAILOVER_TIMEOUT, i128::from(seconds) * 1000);
+    let suggestion = sentinel_suggestion(monitor, FAILOVER_TIMEOUT, seconds * 1000);
     Some(
-        Diagnostic::new(RULE, span, title)
+        cx.finding(span, title)
             .help(Help::new(format!("wait {seconds} seconds"), suggestion))
             .note("Sentinel only sees a promotion in the reply to `INFO`, which it sends once a second")
             .owned_by(name),
     )
 }
 
-fn check_parallel_syncs(deployment: &Deployment, monitor: &Monitor) -> Option<Diagnostic> {
-    let name = &deployment.name.value;
-    let (number, span) =
-        numeric_sentinel_setting(monitor, PARALLEL_SYNCS).filter(|(number, _)| *number < 1)?;
-    let timeout =
-        numeric_sentinel_setting(monitor, FAILOVER_TIMEOUT).map_or(DEFAULT_TIMEOUT_MS, |(number, _)| number);
+fn check_parallel_syncs(cx: &Context<'_>, set: &ServerSet, monitor: &Monitor) -> Option<Diagnostic> {
+    let name = &set.name.value;
+    let Spanned { value: number, span } = monitor.number(PARALLEL_SYNCS).filter(|number| number.value < 1)?;
+    let timeout = monitor.number(FAILOVER_TIMEOUT).map_or(DEFAULT_TIMEOUT_MS, |number| number.value);
     let title = format!(
         "after a failover, replicas of `{name}` wait {} seconds for the new primary: `parallel-syncs` is {number}",
         timeout / 1000
     );
     Some(
-        Diagnostic::new(RULE, span, title)
+        cx.finding(span, title)
             .help(Help::new(
                 "sync one replica at a time, the default",
                 sentinel_suggestion(monitor, PARALLEL_SYNCS, 1),

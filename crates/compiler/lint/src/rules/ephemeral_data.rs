@@ -5,31 +5,32 @@
 //! - A volume that looks meant for the data is mounted at another path.
 //! - There is no such volume, although the user has turned on persistence.
 
+use cachewright_model::ServerConfig;
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Span};
 use cachewright_model::runtime::{Mount, Runtime, Storage};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
 use cachewright_servers::names::{
     ACLFILE, APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, DBFILENAME,
     LOGFILE, PIDFILE, REPLICAOF, SAVE, TLS_CERT_FILE, UNIXSOCKET,
 };
 
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("ephemeral-data", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
 /// Directives that name files other than data. A volume with one of these files is not meant for the data.
 const OTHER_FILES: [&str; 6] = [LOGFILE, UNIXSOCKET, ACLFILE, TLS_CERT_FILE, CLUSTER_CONFIG_FILE, PIDFILE];
 /// Directives that name data files, which can be mounted one by one.
 const DATA_FILES: [&str; 3] = [APPENDDIRNAME, APPENDFILENAME, DBFILENAME];
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_server(cx, server));
 }
 
-fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let runtime = server.runtime;
     let config = server.redis()?;
     let dir = server.data_dir()?;
@@ -47,10 +48,10 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (diagnostic, target) = if let Some(volume) = volume {
         let title =
             format!("{server} saves its data in {dir}, but its volume is at {}", volume.path.display());
-        (Diagnostic::new(RULE, volume.span, title), "the volume")
+        (cx.finding(volume.span, title), "the volume")
     } else {
         let title = format!("{server} saves its data in {dir}, where no volume is mounted");
-        (Diagnostic::new(RULE, requested_persistence(server, &config)?, title), "a volume")
+        (cx.finding(requested_persistence(server, &config)?, title), "a volume")
     };
     let next_step = if is_root { "set `dir` to its path".to_owned() } else { format!("mount that at {dir}") };
     let mut diagnostic = diagnostic.help(format!("copy the data into {target}, then {next_step}"));
@@ -74,7 +75,7 @@ fn is_data_dir_mounted(server: &HostedServer<'_>) -> bool {
 }
 
 /// Whether the snapshot or the append-only file has a mount of its own below `dir`.
-fn is_data_file_mounted(runtime: &Runtime, config: &EffectiveConfig<'_>, dir: &Path) -> bool {
+fn is_data_file_mounted(runtime: &Runtime, config: &ServerConfig, dir: &Path) -> bool {
     // Every mount is below the root, so a matching file name would prove nothing there.
     if dir.parent().is_none() {
         return false;
@@ -88,7 +89,7 @@ fn is_data_file_mounted(runtime: &Runtime, config: &EffectiveConfig<'_>, dir: &P
 }
 
 /// Guesses from its path whether a volume was meant for the server's data.
-fn is_for_data(mount: &Mount, runtime: &Runtime, config: &EffectiveConfig<'_>) -> bool {
+fn is_for_data(mount: &Mount, runtime: &Runtime, config: &ServerConfig) -> bool {
     let files = OTHER_FILES.iter().filter_map(|name| config.text(name)).map(Path::new);
     let mut files = files.chain(runtime.config_file.iter().map(|file| file.as_path()));
     let path = &mount.path;
@@ -107,7 +108,7 @@ fn is_for_data(mount: &Mount, runtime: &Runtime, config: &EffectiveConfig<'_>) -
 
 /// The option which shows that the user wants to keep the data. Files often start as a copy of a sample, which has `save`
 /// points, and the cluster tutorial has `appendonly yes`, so those do not count. Neither do replicas, which sync again.
-fn requested_persistence(server: &HostedServer<'_>, config: &EffectiveConfig<'_>) -> Option<Span> {
+fn requested_persistence(server: &HostedServer<'_>, config: &ServerConfig) -> Option<Span> {
     let is_standalone = config.bool_equals(CLUSTER_ENABLED, false) && server.is_unset(REPLICAOF);
     if !is_standalone || server.runtime.is_in_disposable_stack {
         return None;

@@ -1,13 +1,13 @@
 //! Detects keyspaces that hold the only copy of their data under an `allkeys-*` eviction policy.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("evictable-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for (keyspace, deployment) in model.keyspaces_with_deployments() {
         let must_survive =
             !keyspace.is_cached() && keyspace.spec.ttl.is_none() && !deployment.is_declared_cache();
@@ -17,8 +17,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 keyspace.name.value, policy.value
             );
             let help = "use a `volatile-…` policy or another deployment; or set a `ttl` if it may be lost";
-            diagnostics.push(
-                Diagnostic::new(RULE, keyspace.name.span, title)
+            cx.report(
+                cx.finding(keyspace.name.span, title)
                     .related(policy.span, "the policy")
                     .help(help)
                     .owned_by(&deployment.name),

@@ -1,51 +1,49 @@
 //! Detects stores and queues with an `allkeys-*` eviction policy, which silently deletes their data.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::Span;
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, Model, Node, ReadConfig};
+use cachewright_model::{Node, ServerSet};
 use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("evicting-store", group: Memory, level: Error, enabled: ByDefault, needs: Intent);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let Some(purpose) = deployment.spec.purpose.filter(|purpose| purpose.value != Purpose::Cache) else {
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    let Some(purpose) = set.intent.purpose.filter(|purpose| purpose.value != Purpose::Cache) else {
+        return;
+    };
+    let mut reported: Vec<Span> = Vec::new();
+    for node in &set.nodes {
+        let Some(policy) = evicting_policy(set, node, purpose.value) else { continue };
+        let span = node.setting_or_node_span(MAXMEMORY_POLICY);
+        if reported.contains(&span) {
             continue;
-        };
-        let mut reported: Vec<Span> = Vec::new();
-        for node in &deployment.nodes {
-            let Some(policy) = evicting_policy(deployment, node, purpose.value) else { continue };
-            let span = deployment.config_for(node).setting_or_node_span(MAXMEMORY_POLICY);
-            if reported.contains(&span) {
-                continue;
-            }
-            reported.push(span);
-            let name = &deployment.name.value;
-            let kind = purpose.value.name();
-            let title =
-                format!("the {kind} `{name}` deletes keys when it is full: `maxmemory-policy` is `{policy}`");
-            diagnostics.push(
-                Diagnostic::new(RULE, span, title)
-                    .related(purpose.span, format!("declared as a {kind} here"))
-                    .suggest(
-                        "refuse writes when the server is full, so that clients notice",
-                        MAXMEMORY_POLICY,
-                        "noeviction",
-                    )
-                    .note("no client gets an error: only the counter `evicted_keys` grows")
-                    .owned_by(name),
-            );
         }
+        reported.push(span);
+        let name = &set.name.value;
+        let kind = purpose.value.name();
+        let title =
+            format!("the {kind} `{name}` deletes keys when it is full: `maxmemory-policy` is `{policy}`");
+        cx.report(
+            cx.finding(span, title)
+                .related(purpose.span, format!("declared as a {kind} here"))
+                .suggest(
+                    "refuse writes when the server is full, so that clients notice",
+                    MAXMEMORY_POLICY,
+                    "noeviction",
+                )
+                .note("no client gets an error: only the counter `evicted_keys` grows"),
+        );
     }
 }
 
 /// The policy of a node that deletes keys that must stay. `unlimited-memory` reports nodes without a limit.
-fn evicting_policy<'m>(servers: &'m Deployment, node: &'m Node, purpose: Purpose) -> Option<&'static str> {
-    let server = servers.config_for(node);
-    let has_maxmemory = server.bytes(MAXMEMORY).is_some_and(|bytes| bytes > 0);
-    let policy = server.enum_value(MAXMEMORY_POLICY)?;
+fn evicting_policy<'m>(servers: &'m ServerSet, node: &'m Node, purpose: Purpose) -> Option<&'static str> {
+    let server = servers.server(node);
+    let has_maxmemory = server.config.bytes(MAXMEMORY).is_some_and(|bytes| bytes > 0);
+    let policy = server.config.enum_value(MAXMEMORY_POLICY)?;
     // A store may lose keys that have a TTL, but a queue may lose none.
     let evicts_needed_keys =
         policy.starts_with("allkeys-") || (purpose == Purpose::Queue && policy != "noeviction");

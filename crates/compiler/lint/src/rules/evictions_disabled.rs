@@ -1,29 +1,25 @@
 //! Detects a memcached cache with `disable-evictions`, which rejects new items when it is full.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_model::Server;
 use cachewright_model::spec::Purpose;
 use cachewright_servers::names::DISABLE_EVICTIONS;
 
-use crate::memcached::MemcachedServer;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("evictions-disabled", group: Memcached, level: Warning, enabled: ByDefault, needs: Intent);
+checks!(Memcached(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for server in MemcachedServer::all(model) {
-        let purpose = server.deployment.spec.purpose.filter(|purpose| purpose.value == Purpose::Cache);
-        let Some(purpose) = purpose else { continue };
-        let Some(option) = server.option(DISABLE_EVICTIONS) else { continue };
-        let title = format!("the cache `{}` refuses new items when it is full", server.deployment_name());
-        diagnostics.push(
-            Diagnostic::new(RULE, server.span(option), title)
-                .related(purpose.span, "declared as a cache here")
-                .help("remove `disable-evictions`")
-                .note("clients get \"SERVER_ERROR out of memory storing object\" until items expire")
-                .owned_by(server.deployment_name()),
-        );
-    }
+fn check(cx: &Context<'_>, server: Server<'_>) {
+    let purpose = server.set.intent.purpose.filter(|purpose| purpose.value == Purpose::Cache);
+    let Some(purpose) = purpose else { return };
+    let Some(option) = server.option(DISABLE_EVICTIONS) else { return };
+    let title = format!("the cache `{}` refuses new items when it is full", server.set.name.as_str());
+    cx.report(
+        cx.finding(server.span_of(option), title)
+            .related(purpose.span, "declared as a cache here")
+            .help("remove `disable-evictions`")
+            .note("clients get \"SERVER_ERROR out of memory storing object\" until items expire"),
+    );
 }
 
 #[cfg(test)]

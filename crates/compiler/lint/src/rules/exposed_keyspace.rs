@@ -1,29 +1,34 @@
 //! Detects derived key patterns that also match keyspaces that the user was not granted.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::{Application, Keyspace, Model};
 use cachewright_servers::catalog::Version;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("exposed-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for application in model.applications().into_values().flatten() {
         let has_derived_rules = application.spec.rules.is_none() && application.spec.library.is_none();
         if !has_derived_rules || !application.user.rules_valid {
             continue;
         }
         for keyspace in model.keyspaces_in(&application.deployment.name) {
-            diagnostics.extend(check_keyspace(&application, keyspace));
+            cx.report_all(check_keyspace(cx, &application, keyspace));
         }
     }
 }
 
 /// Reports an application that can do more with the keys of `keyspace` than it was granted.
-fn check_keyspace(application: &Application<'_>, keyspace: &Keyspace) -> Option<Diagnostic> {
+fn check_keyspace(
+    cx: &Context<'_>,
+    application: &Application<'_>,
+    keyspace: &Keyspace,
+) -> Option<Diagnostic> {
     let Application { deployment, user, grants, .. } = application;
-    let selector = &deployment.permissions(user).root;
+    let selector = &user.permissions().root;
     let key = sample_keys(application, keyspace).find(|key| selector.allows_key(key, false))?;
     let has_write_commands = grants.iter().any(|grant| grant.can_write);
     let verb = match grants.iter().find(|grant| grant.keyspace.name == keyspace.name) {
@@ -35,7 +40,8 @@ fn check_keyspace(application: &Application<'_>, keyspace: &Keyspace) -> Option<
 
     let title =
         format!("`{}` can also {verb} keys of `{}`, such as `{key}`", user.name.value, keyspace.name.value);
-    let mut diagnostic = Diagnostic::new(RULE, keyspace.key.span, title)
+    let mut diagnostic = cx
+        .finding(keyspace.key.span, title)
         .related(user.name.span, "this user's ACL rules are derived from its keyspaces")
         .help("give each keyspace its own key prefix or suffix");
     if deployment.target.versions.first < Version::new(7, 0, 0) {

@@ -1,37 +1,38 @@
 //! Detects the log levels `debug`, which floods the log, and `nothing`, which hides failures.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_diagnostic::Span;
+use cachewright_model::Server;
+use cachewright_model::ServerSet;
 use cachewright_servers::names::LOGLEVEL;
 
 use crate::nodes::{describe_nodes, group_by_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("extreme-log-level", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(ServersAndSentinels(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in model.servers_and_sentinels() {
-        for (span, nodes) in group_by_span(servers, violation_span) {
-            let silent = nodes.first().is_some_and(|server| server.has_flag(LOGLEVEL, "nothing"));
-            let (problem, note) = if silent {
-                ("logs nothing", "it does not even log why it stopped")
-            } else {
-                (
-                    "logs debug messages",
-                    "one line for each client that connects or disconnects, and in a cluster for each packet",
-                )
-            };
-            let diagnostic = Diagnostic::new(RULE, span, format!("{} {problem}", describe_nodes(&nodes)))
-                .suggest_at(nodes[0].value_span(LOGLEVEL), "use the default", LOGLEVEL, "notice")
-                .note(note);
-            diagnostics.push(diagnostic.owned_by(servers.owner()));
-        }
+fn check(cx: &Context<'_>, servers: &ServerSet) {
+    for (span, nodes) in group_by_span(servers, violation_span) {
+        let silent = nodes.first().is_some_and(|server| server.config.has_flag(LOGLEVEL, "nothing"));
+        let (problem, note) = if silent {
+            ("logs nothing", "it does not even log why it stopped")
+        } else {
+            (
+                "logs debug messages",
+                "one line for each client that connects or disconnects, and in a cluster for each packet",
+            )
+        };
+        let diagnostic = cx
+            .finding(span, format!("{} {problem}", describe_nodes(&nodes)))
+            .suggest_at(nodes[0].config.value_span(LOGLEVEL), "use the default", LOGLEVEL, "notice")
+            .note(note);
+        cx.report(diagnostic);
     }
 }
 
-fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let is_extreme = server.has_flag(LOGLEVEL, "debug") || server.has_flag(LOGLEVEL, "nothing");
-    if is_extreme { server.span(LOGLEVEL) } else { None }
+fn violation_span(server: &Server<'_>) -> Option<Span> {
+    let is_extreme = server.config.has_flag(LOGLEVEL, "debug") || server.config.has_flag(LOGLEVEL, "nothing");
+    if is_extreme { server.config.span(LOGLEVEL) } else { None }
 }
 
 #[cfg(test)]

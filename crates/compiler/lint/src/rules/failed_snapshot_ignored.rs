@@ -1,37 +1,39 @@
 //! Detects stores and queues that rely on snapshots, but keep accepting writes when a snapshot fails.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_diagnostic::Span;
+use cachewright_model::Server;
+use cachewright_model::ServerSet;
 use cachewright_servers::names::STOP_WRITES_ON_BGSAVE_ERROR;
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("failed-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let Some(purpose) = durable_purpose(deployment) else { continue };
-        for (span, nodes) in group_by_span(deployment, violation_span) {
-            let title = format!("{} accepts writes even if it cannot save them", describe_nodes(&nodes));
-            let diagnostic = Diagnostic::new(RULE, span, title)
-                .related(purpose.span, "the purpose is set here")
-                .suggest_at(
-                    nodes[0].value_span(STOP_WRITES_ON_BGSAVE_ERROR),
-                    "use an append-only file, or stop writes when a snapshot fails",
-                    STOP_WRITES_ON_BGSAVE_ERROR,
-                    true,
-                )
-                .note("a crash then loses everything since the last successful snapshot");
-            diagnostics.push(diagnostic.owned_by(&deployment.name));
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    let Some(purpose) = durable_purpose(set) else { return };
+    for (span, nodes) in group_by_span(set, violation_span) {
+        let title = format!("{} accepts writes even if it cannot save them", describe_nodes(&nodes));
+        let diagnostic = cx
+            .finding(span, title)
+            .related(purpose.span, "the purpose is set here")
+            .suggest_at(
+                nodes[0].config.value_span(STOP_WRITES_ON_BGSAVE_ERROR),
+                "use an append-only file, or stop writes when a snapshot fails",
+                STOP_WRITES_ON_BGSAVE_ERROR,
+                true,
+            )
+            .note("a crash then loses everything since the last successful snapshot");
+        cx.report(diagnostic);
     }
 }
 
 /// The span of `stop-writes-on-bgsave-error no`, if RDB snapshots are the server's only persistence.
-fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let ignores_failures = server.is_rdb_only() && server.bool_equals(STOP_WRITES_ON_BGSAVE_ERROR, false);
-    if ignores_failures { server.span(STOP_WRITES_ON_BGSAVE_ERROR) } else { None }
+fn violation_span(server: &Server<'_>) -> Option<Span> {
+    let ignores_failures =
+        server.config.is_rdb_only() && server.config.bool_equals(STOP_WRITES_ON_BGSAVE_ERROR, false);
+    if ignores_failures { server.config.span(STOP_WRITES_ON_BGSAVE_ERROR) } else { None }
 }
 
 #[cfg(test)]

@@ -1,20 +1,20 @@
 //! Detects a health check that uses a port or protocol which the server does not answer.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::runtime::{Probe, ProbeAction, Runtime};
 use cachewright_servers::names::PORT;
 
-use crate::rule;
 use crate::runtime::{HostedServer, Listeners};
+use crate::{Context, checks, rule};
 
 rule!("failing-probe", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_server(cx, server));
 }
 
-fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     // The port may be in a variable or file that the server never reads, which another rule reports.
     if super::ignored_variable::may_be_lost(server, PORT) {
         return None;
@@ -27,8 +27,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         .filter_map(|probe| Some((probe, mismatch(probe, listeners, server.runtime)?)));
     let (probe, (reason, help)) = failing.next()?;
     let title = format!("the {} of {server} always fails: {reason}", probe.kind);
-    let mut diagnostic =
-        Diagnostic::new(RULE, probe.span, title).help(help).note(probe.kind.effect_of_failure());
+    let mut diagnostic = cx.finding(probe.span, title).help(help).note(probe.kind.effect_of_failure());
     for (other, _) in failing {
         diagnostic = diagnostic.related(other.span, "this one fails too");
     }

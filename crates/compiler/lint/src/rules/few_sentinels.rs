@@ -1,29 +1,27 @@
 //! Detects fewer than three sentinels, which cannot fail over while one of them is down.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
-
 use crate::failover::{
     FaultTolerance, MIN_SENTINELS, fault_tolerance, monitored_deployments, sentinel_count,
     sentinel_hosts_span,
 };
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("few-sentinels", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, monitor, sentinel_set) in monitored_deployments(model) {
+fn check(cx: &Context<'_>) {
+    for (set, monitor, sentinel_set) in monitored_deployments(cx.fleet) {
         let sentinels = sentinel_count(sentinel_set);
-        let is_intended = fault_tolerance(deployment) == FaultTolerance::Nothing;
+        let is_intended = fault_tolerance(set) == FaultTolerance::Nothing;
         if !(1..MIN_SENTINELS).contains(&sentinels) || is_intended {
             continue;
         }
         let already_reported = !super::impossible_quorum::is_quorum_reachable(monitor, sentinel_set)
-            || super::does_not_survive::is_violated(model, deployment);
+            || super::does_not_survive::is_violated(cx, set);
         if already_reported {
             continue;
         }
-        let name = &deployment.name.value;
+        let name = &set.name.value;
         let (title, note) = if sentinels == 1 {
             (
                 format!("`{name}` has one sentinel: while it is down, nothing fails over"),
@@ -35,9 +33,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 "a failover needs a majority of all sentinels, and with two that is both",
             )
         };
-        let diagnostic =
-            Diagnostic::new(RULE, sentinel_hosts_span(sentinel_set), title).note(note).owned_by(name);
-        diagnostics.push(
+        let diagnostic = cx.finding(sentinel_hosts_span(sentinel_set), title).note(note).owned_by(name);
+        cx.report(
             diagnostic
                 .help_for_spec("add hosts here: with three sentinels on three hosts, any one may fail")
                 .help_for_spec("or write `survives = \"nothing\"` in the deployment if this is intended")

@@ -1,27 +1,24 @@
 //! Detects a replication timeout that is not longer than the ping period, so idle links keep breaking.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
+use cachewright_diagnostic::{Diagnostic, Level};
 use cachewright_model::failover::replication_groups;
-use cachewright_model::{Deployment, Model, Node, ReadConfig};
+use cachewright_model::{Node, ServerSet};
 use cachewright_servers::names::{REPL_PING_REPLICA_PERIOD, REPL_TIMEOUT};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("flapping-replication", group: Topology, level: Error, enabled: ByDefault, needs: Roles);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let replicates = replication_groups(deployment).iter().any(|(_, replicas)| !replicas.is_empty());
-        if replicates
-            && !deployment.has_invalid(&[REPL_PING_REPLICA_PERIOD, REPL_TIMEOUT, "config", "profiles"])
-        {
-            diagnostics.extend(check_servers(deployment));
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    let replicates = replication_groups(set).iter().any(|(_, replicas)| !replicas.is_empty());
+    if replicates && !set.is_unknown(&[REPL_PING_REPLICA_PERIOD, REPL_TIMEOUT]) {
+        cx.report_all(check_servers(cx, set));
     }
 }
 
 /// Any node may become the primary of any other, so this compares the longest ping period with the shortest timeout.
-fn check_servers(servers: &Deployment) -> Option<Diagnostic> {
+fn check_servers(cx: &Context<'_>, servers: &ServerSet) -> Option<Diagnostic> {
     // With equal numbers, `max_by_key` returns the last node, and `min_by_key` the first.
     let (ping, primary) =
         values_by_node(servers, REPL_PING_REPLICA_PERIOD).max_by_key(|(number, _)| *number)?;
@@ -42,18 +39,18 @@ fn check_servers(servers: &Deployment) -> Option<Diagnostic> {
     // Point at the ping period if it is set, and otherwise at the timeout.
     let mut culprit = (primary, REPL_PING_REPLICA_PERIOD);
     let mut counterpart = (replica, REPL_TIMEOUT);
-    if servers.setting(primary, REPL_PING_REPLICA_PERIOD).is_none() {
+    if primary.config.setting(REPL_PING_REPLICA_PERIOD).is_none() {
         std::mem::swap(&mut culprit, &mut counterpart);
     }
     let (node, name) = culprit;
-    let mut diagnostic = Diagnostic::new(RULE, servers.config_for(node).setting_or_node_span(name), title);
+    let mut diagnostic = cx.finding(node.setting_or_node_span(name), title);
 
     let (other_node, other_name) = counterpart;
-    let other = servers.config_for(other_node);
-    diagnostic = if servers.setting(other_node, other_name).is_some() {
+    let other = servers.server(other_node);
+    diagnostic = if other_node.config.setting(other_name).is_some() {
         diagnostic.related(other.setting_or_node_span(other_name), format!("`{other_name}` is set here"))
     } else {
-        diagnostic.note(format!("`{other_name}` is {} by default", other.number(other_name)?))
+        diagnostic.note(format!("`{other_name}` is {} by default", other.config.number(other_name)?))
     };
     if ping == timeout {
         diagnostic.level = Level::Warning;
@@ -65,14 +62,13 @@ fn check_servers(servers: &Deployment) -> Option<Diagnostic> {
             ))
             .note(
                 "the replica disconnects (\"MASTER timeout: no data nor PING received...\") and syncs again",
-            )
-            .owned_by(servers.owner()),
+            ),
     )
 }
 
 /// The value of the numeric setting `name` on each node.
-fn values_by_node<'m>(servers: &'m Deployment, name: &str) -> impl Iterator<Item = (i128, &'m Node)> {
-    servers.configs().filter_map(move |server| Some((server.number(name)?, server.node)))
+fn values_by_node<'m>(servers: &'m ServerSet, name: &str) -> impl Iterator<Item = (i128, &'m Node)> {
+    servers.servers().filter_map(move |server| Some((server.config.number(name)?, server.node)))
 }
 
 #[cfg(test)]

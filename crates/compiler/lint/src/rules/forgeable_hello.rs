@@ -1,65 +1,69 @@
 //! Detects limited users and clients of sentinels that can publish on the channel of the sentinels, and so send them to
 //! another primary.
 
+use cachewright_model::Part;
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::access::{
     Authentication, HELLO_CHANNEL, Power, authentication, clients_control_sentinel, default_user, is_admin,
 };
 use cachewright_model::peers::{Link, LinkKind};
-use cachewright_model::{Deployment, Model, User};
+use cachewright_model::{ServerSet, User};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, REQUIREPASS};
 use cachewright_servers::text::acl::AclRule;
 
 use crate::access::{GIVES_PASSWORDS_AWAY, handwritten_users, has_invalid_users};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("forgeable-hello", group: Security, level: Warning, enabled: ByDefault, needs: Links);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     let mut seen = BTreeSet::new();
-    for link in model.links_where(|kind| matches!(kind, LinkKind::Monitoring(_))) {
-        let sentinels = link.client.config.deployment;
+    for link in cx.fleet.links_where(|kind| matches!(kind, LinkKind::Monitoring(_))) {
+        let sentinels = link.client.set;
         if !seen.contains(&std::ptr::from_ref(sentinels))
-            && let Some(diagnostic) = check_clients_of_sentinel(&link)
+            && let Some(diagnostic) = check_clients_of_sentinel(cx, &link)
         {
             seen.insert(std::ptr::from_ref(sentinels));
-            diagnostics.push(diagnostic);
+            cx.report(diagnostic);
         }
-        let deployment = link.server.config.deployment;
+        let deployment = link.server.set;
         let has_known_users = !has_invalid_users(deployment) && !link.server.is_unknown(ACL_PUBSUB_DEFAULT);
         if !has_known_users || !seen.insert(std::ptr::from_ref(deployment)) {
             continue;
         }
-        for mut diagnostic in handwritten_users(deployment).filter_map(|user| check_user(deployment, user)) {
+        for mut diagnostic in
+            handwritten_users(deployment).filter_map(|user| check_user(cx, deployment, user))
+        {
             diagnostic.owner = link.server.owner();
-            diagnostics.push(diagnostic);
+            cx.report(diagnostic);
         }
     }
 }
 
 /// Reports a sentinel whose clients' password leads to a stronger login on its servers. `open-sentinels` reports one
 /// that needs no password.
-fn check_clients_of_sentinel(link: &Link<'_>) -> Option<Diagnostic> {
-    let [sentinel, server] = [link.client.config, link.server.config];
-    let set = sentinel.deployment;
+fn check_clients_of_sentinel(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
+    let [sentinel, server] = [link.client, link.server];
+    let set = sentinel.set;
     let Authentication::Required(span) = authentication(set, sentinel.node) else { return None };
-    let needs_login = matches!(authentication(server.deployment, server.node), Authentication::Required(_));
+    let needs_login = matches!(authentication(server.set, server.node), Authentication::Required(_));
     let has_no_login =
-        default_user(set).is_some() && set.users.iter().all(|user| !set.permissions(user).enabled);
+        default_user(set).is_some() && set.users.iter().all(|user| !user.permissions().enabled);
     if !needs_login
         || has_no_login
         || has_invalid_users(set)
-        || set.has_invalid(&["auth"])
+        || set.lacks(&[Part::Auth])
         || !clients_control_sentinel(set)
         || has_one_password(link)
     {
         return None;
     }
     let title = format!("the clients of {set} can {}", Power::ForgeHellos);
-    let diagnostic = Diagnostic { owner: link.client.owner(), ..Diagnostic::new(RULE, span, title) };
+    let diagnostic = Diagnostic { owner: link.client.owner(), ..cx.finding(span, title) };
     let diagnostic =
         diagnostic.label(format!("this login may publish on `{HELLO_CHANNEL}`")).note(GIVES_PASSWORDS_AWAY);
     if set.target.versions.first < Version::new(6, 2, 0) {
@@ -80,10 +84,10 @@ fn check_clients_of_sentinel(link: &Link<'_>) -> Option<Diagnostic> {
 /// Whether the default users of a sentinel and its server have a password in common. Clients then have nothing to gain.
 fn has_one_password(link: &Link<'_>) -> bool {
     let [own, theirs] = [link.client, link.server].map(|end| {
-        let deployment = end.config.deployment;
+        let deployment = end.set;
         let of_user = default_user(deployment).and_then(|user| user.passwords.first());
         let (secret, span) = match (of_user, end.config.setting(REQUIREPASS)) {
-            (Some(password), _) => (&password.secret, Some(password.span)),
+            (Some(password), _) => (password.secret()?, Some(password.span)),
             (None, setting) => (setting?.secret()?, setting?.value_span),
         };
         Some((secret, span.and_then(|span| end.password_hash(span))))
@@ -96,8 +100,8 @@ fn has_one_password(link: &Link<'_>) -> bool {
     }
 }
 
-fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let permissions = deployment.permissions(user);
+fn check_user(cx: &Context<'_>, deployment: &ServerSet, user: &User) -> Option<Diagnostic> {
+    let permissions = user.permissions();
     // A user that can change roles gains nothing by forging messages. That includes the user of the sentinels, which
     // needs the channel.
     let can_do_it_anyway = is_admin(permissions) || Power::ChangeRoles.is_given_by(permissions);
@@ -114,7 +118,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     };
     let title = format!("`{}` can {}", user.name.value, Power::ForgeHellos);
     Some(
-        Diagnostic::new(RULE, all_channels.map_or(user.name.span, |rule| rule.span), title)
+        cx.finding(all_channels.map_or(user.name.span, |rule| rule.span), title)
             .label(format!("it may publish on `{HELLO_CHANNEL}`"))
             .help(help)
             .note(GIVES_PASSWORDS_AWAY),

@@ -1,23 +1,23 @@
 //! Detects a `vm.overcommit_memory` with which the kernel may reject the fork for a snapshot or a full sync.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::{HostId, Model, ReadConfig};
+use cachewright_diagnostic::{Diagnostic, quoted_list};
+use cachewright_model::HostId;
 
 use crate::nodes::{ServersByMachine, deployment_names, kernel_setting};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("fork-refused", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
+checks!(Fleet(check));
 
 const SYSCTL: &str = "vm.overcommit_memory";
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let machines = ServersByMachine::new(model);
-    diagnostics
-        .extend((0..model.hosts.len()).filter_map(|index| check_host(model, &machines, HostId(index))));
+fn check(cx: &Context<'_>) {
+    let machines = ServersByMachine::new(cx.fleet);
+    cx.report_all((0..cx.fleet.hosts.len()).filter_map(|index| check_host(cx, &machines, HostId(index))));
 }
 
-fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let sysctl = kernel_setting(model, host, SYSCTL)?;
+fn check_host(cx: &Context<'_>, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
+    let sysctl = kernel_setting(cx.fleet, host, SYSCTL)?;
     let note = match sysctl.value.as_str() {
         "0" => {
             "with 0, the kernel refuses a fork that seems to need too much memory; the server warns about it at startup"
@@ -26,8 +26,8 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         _ => return None,
     };
     let forking_servers = machines.on_host(host).iter().filter(|server| {
-        let replicates = server.deployment.has_replicas();
-        server.deployment.is_server() && (replicates || server.persists() == Some(true))
+        let replicates = server.set.has_replicas();
+        server.set.is_server() && (replicates || server.config.persists() == Some(true))
     });
     let names = deployment_names(forking_servers);
     if names.is_empty() {
@@ -35,11 +35,11 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
     }
     let title = format!(
         "`{}` may refuse the forks that save and copy the data of {}",
-        model.host(host).name.value,
+        cx.fleet.host(host).name.value,
         quoted_list(&names)
     );
     Some(
-        Diagnostic::new(RULE, sysctl.span, title)
+        cx.finding(sysctl.span, title)
             .help(format!("set `{SYSCTL}` to 1 on the host, and write `1` here"))
             .note(note)
             .unsafe_fix(sysctl.span, "1"),

@@ -1,15 +1,15 @@
 //! Detects a quorum above the majority of sentinels, which tolerates fewer failures and is no safer.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, pluralize};
-use cachewright_model::Model;
+use cachewright_diagnostic::pluralize;
 
 use crate::failover::{MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("high-quorum", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, monitor, sentinel_set) in monitored_deployments(model) {
+fn check(cx: &Context<'_>) {
+    for (set, monitor, sentinel_set) in monitored_deployments(cx.fleet) {
         let sentinels = sentinel_count(sentinel_set);
         let suggested = majority(sentinels);
         let Ok(quorum) = usize::try_from(monitor.quorum.value) else { continue };
@@ -17,10 +17,10 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             continue;
         }
         // `does-not-survive` already reports the failure that leaves too few sentinels.
-        if super::does_not_survive::is_violated(model, deployment) {
+        if super::does_not_survive::is_violated(cx, set) {
             continue;
         }
-        let name = &deployment.name.value;
+        let name = &set.name.value;
         let title = if quorum == sentinels {
             format!("`{name}` fails over only while all {sentinels} sentinels are up: the quorum is {quorum}")
         } else {
@@ -29,8 +29,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             )
         };
         let may_fail = sentinels - suggested;
-        diagnostics.push(
-            Diagnostic::new(RULE, monitor.quorum.span, title)
+        cx.report(
+            cx.finding(monitor.quorum.span, title)
                 .related(sentinel_hosts_span(sentinel_set), "the sentinels")
                 .help(format!(
                     "write `{suggested}`, a majority: then {} may be down",

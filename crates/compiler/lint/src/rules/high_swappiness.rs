@@ -1,45 +1,45 @@
 //! Detects hosts with swap whose `vm.swappiness` lets the kernel swap out cached data.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::{HostId, Model};
+use crate::nodes::memcached_on_machine;
+use cachewright_diagnostic::{Diagnostic, quoted_list};
+use cachewright_model::HostId;
 use cachewright_servers::names::LOCK_MEMORY;
 
-use crate::memcached::MemcachedServer;
 use crate::nodes::{ServersByMachine, deployment_names, kernel_setting};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("high-swappiness", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
+checks!(Fleet(check));
 
 const SYSCTL: &str = "vm.swappiness";
 /// The kernel's default.
 const DEFAULT_SWAPPINESS: i64 = 60;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let machines = ServersByMachine::new(model);
-    diagnostics
-        .extend((0..model.hosts.len()).filter_map(|index| check_host(model, &machines, HostId(index))));
+fn check(cx: &Context<'_>) {
+    let machines = ServersByMachine::new(cx.fleet);
+    cx.report_all((0..cx.fleet.hosts.len()).filter_map(|index| check_host(cx, &machines, HostId(index))));
 }
 
-fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let swap = model.host(host).spec.swap.filter(|swap| swap.value)?;
-    let declared = kernel_setting(model, host, SYSCTL);
+fn check_host(cx: &Context<'_>, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
+    let swap = cx.fleet.host(host).spec.swap.filter(|swap| swap.value)?;
+    let declared = kernel_setting(cx.fleet, host, SYSCTL);
     let swappiness = match declared {
         Some(declared) => declared.value.trim().parse().ok()?,
         None => DEFAULT_SWAPPINESS,
     };
 
     // The deployments whose memory can be swapped out. memcached can prevent that with `lock-memory`.
-    let servers = machines.on_host(host).iter().filter(|server| server.deployment.is_server());
+    let servers = machines.on_host(host).iter().filter(|server| server.set.is_server());
     let mut names = deployment_names(servers);
-    let unlocked = MemcachedServer::on_machine(model, host).filter(|server| server.lacks(LOCK_MEMORY));
-    names.extend(unlocked.map(|server| server.deployment_name()));
+    let unlocked = memcached_on_machine(cx.fleet, host).filter(|server| server.config.is_unset(LOCK_MEMORY));
+    names.extend(unlocked.map(|server| server.set.name.as_str()));
     names.sort_unstable();
     names.dedup();
     if swappiness < DEFAULT_SWAPPINESS || names.is_empty() {
         return None;
     }
 
-    let name = &model.host(host).name.value;
+    let name = &cx.fleet.host(host).name.value;
     let names = quoted_list(&names);
     let title = match declared {
         Some(_) => {
@@ -47,7 +47,8 @@ fn check_host(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> O
         }
         None => format!("`{name}` may swap out memory of {names} to make room for files"),
     };
-    let diagnostic = Diagnostic::new(RULE, declared.map_or(swap.span, |declared| declared.span), title)
+    let diagnostic = cx
+        .finding(declared.map_or(swap.span, |declared| declared.span), title)
         .help(format!("set `{SYSCTL}` to 1 on the host, and write `sysctl = {{ \"{SYSCTL}\" = 1 }}` here"));
     Some(match declared {
         Some(declared) => {

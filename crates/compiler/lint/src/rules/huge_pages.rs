@@ -1,44 +1,45 @@
 //! Detects servers that run with transparent huge pages, which make copy-on-write after a fork expensive.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Span, quoted_list};
+use cachewright_model::HostId;
 use cachewright_model::spec::HugePages;
-use cachewright_model::{HostId, Model, ReadConfig};
 use cachewright_servers::names::DISABLE_THP;
 
 use crate::nodes::{ServersByMachine, deployment_names};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("huge-pages", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
+checks!(Fleet(check));
 
 /// Since 6.2, this setting makes a server disable transparent huge pages for its own process.
 const SETTING: &str = DISABLE_THP;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let machines = ServersByMachine::new(model);
-    for index in 0..model.hosts.len() {
-        let declared = model.hosts[index].spec.transparent_hugepage;
+fn check(cx: &Context<'_>) {
+    let machines = ServersByMachine::new(cx.fleet);
+    for index in 0..cx.fleet.hosts.len() {
+        let declared = cx.fleet.hosts[index].spec.transparent_hugepage;
         if let Some(declared) = declared.filter(|declared| declared.value == HugePages::Always) {
-            diagnostics.extend(check_old_versions(model, &machines, HostId(index), declared.span));
-            diagnostics.extend(check_disable_thp(model, &machines, HostId(index), declared.span));
+            cx.report_all(check_old_versions(cx, &machines, HostId(index), declared.span));
+            cx.report_all(check_disable_thp(cx, &machines, HostId(index), declared.span));
         }
     }
 }
 
 /// Reports servers that are too old for `disable-thp`.
 fn check_old_versions(
-    model: &Model,
+    cx: &Context<'_>,
     machines: &ServersByMachine<'_>,
     host: HostId,
     declared: Span,
 ) -> Option<Diagnostic> {
-    let servers = machines.on_host(host).iter().filter(|server| server.deployment.is_server());
-    let names = deployment_names(servers.filter(|server| !server.supports(SETTING)));
+    let servers = machines.on_host(host).iter().filter(|server| server.set.is_server());
+    let names = deployment_names(servers.filter(|server| !server.config.supports(SETTING)));
     if names.is_empty() {
         return None;
     }
-    let host = &model.host(host).name.value;
+    let host = &cx.fleet.host(host).name.value;
     let title = format!("transparent huge pages are on for {} on `{host}`", quoted_list(&names));
-    let diagnostic = Diagnostic::new(RULE, declared, title)
+    let diagnostic = cx.finding(declared, title)
         .help("boot the host with `transparent_hugepage=madvise`, and write `\"madvise\"` here")
         .note("while a child process saves the data, each write copies 2 MB instead of 4 kB; Redis 6.2 and later turn them off")
         .unsafe_fix(declared, "\"madvise\"");
@@ -47,26 +48,27 @@ fn check_old_versions(
 
 /// Reports servers with `disable-thp no`.
 fn check_disable_thp(
-    model: &Model,
+    cx: &Context<'_>,
     machines: &ServersByMachine<'_>,
     host: HostId,
     declared: Span,
 ) -> Vec<Diagnostic> {
     let diagnostics = machines.on_host(host).iter().filter_map(|server| {
-        if !server.bool_equals(SETTING, false) || server.deployment.is_sentinel() {
+        if !server.config.bool_equals(SETTING, false) || server.set.is_sentinel() {
             return None;
         }
-        let span = server.span(SETTING)?;
+        let span = server.config.span(SETTING)?;
         let title = format!(
             "`{SETTING}` is off, so transparent huge pages stay on for {} on `{}`",
-            server.deployment,
-            model.host(host).name.value
+            server.set,
+            cx.fleet.host(host).name.value
         );
-        let diagnostic = Diagnostic::new(RULE, span, title)
+        let diagnostic = cx
+            .finding(span, title)
             .related(declared, "always on")
-            .suggest_at(server.value_span(SETTING), "use the default", SETTING, true)
+            .suggest_at(server.config.value_span(SETTING), "use the default", SETTING, true)
             .note("while a child process saves the data, each write copies 2 MB instead of 4 kB");
-        Some(diagnostic.owned_by(server.deployment.owner()))
+        Some(diagnostic.owned_by(server.set.owner()))
     });
     diagnostics.collect()
 }

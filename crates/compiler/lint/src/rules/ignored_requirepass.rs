@@ -3,55 +3,54 @@
 //! Users and settings are *derived* if cachewright generates them from other keys of the spec, such as `replication`,
 //! and *declared* if they are written by hand.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::access::{default_user, is_non_empty};
-use cachewright_model::{Deployment, Model, Node, Origin, User};
+use cachewright_model::{Node, Origin, ServerSet, User};
 use cachewright_servers::names::{ACLFILE, REQUIREPASS};
 
 use crate::access::has_invalid_users;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("ignored-requirepass", group: Security, level: Warning, enabled: ByDefault, needs: Settings & DefaultUserRules);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        diagnostics.extend(deployment.nodes.iter().find_map(|node| check_node(deployment, node)));
-    }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    cx.report_all(set.nodes.iter().find_map(|node| check_node(cx, set, node)));
 }
 
 /// Reports a `requirepass` that loses to a handwritten `aclfile`, or else to the ACL rules of the default user.
-fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
-    let password = deployment.setting(node, REQUIREPASS).filter(|setting| is_non_empty(setting))?;
+fn check_node(cx: &Context<'_>, set: &ServerSet, node: &Node) -> Option<Diagnostic> {
+    let password = node.config.setting(REQUIREPASS).filter(|setting| is_non_empty(setting))?;
     let span = password.origin.span().unwrap_or(node.span);
-    let name = &deployment.name.value;
+    let name = &set.name.value;
     // One secret for both is the usual way to keep tools that read `requirepass` working, and they rotate together.
-    let default_password = default_user(deployment).and_then(User::plain_password);
-    if deployment.declares_users() && default_password.is_some() && default_password == password.secret() {
+    let default_password = default_user(set).and_then(User::plain_password);
+    if set.declares_users() && default_password.is_some() && default_password == password.secret() {
         return None;
     }
 
-    if let Some(file) = deployment.setting(node, ACLFILE)
+    if let Some(file) = node.config.setting(ACLFILE)
         && !matches!(file.origin, Origin::Derived(..))
         && is_non_empty(file)
     {
         let title = format!("`requirepass` of `{name}` has no effect: the default user comes from `aclfile`");
-        let diagnostic = Diagnostic::new(RULE, span, title)
+        let diagnostic = cx.finding(span, title)
             .related(file.origin.span().unwrap_or(node.span), "the users are in this file")
             .help("remove it, and make sure that the file has a line `user default`: with the password, or `off`")
             .help_for_spec("or declare the users under `users`: cachewright then generates the ACL file")
             .note("without that line, clients need no password, though CONFIG GET still prints this one");
-        return Some(diagnostic.owned_by(name));
+        return Some(diagnostic);
     }
 
-    if has_invalid_users(deployment) {
+    if has_invalid_users(set) {
         return None;
     }
-    let user = default_user(deployment)?;
+    let user = default_user(set)?;
     // If the spec declares no `users`, the generated default user gets the deployment-wide `requirepass` as its
     // password, so that password does take effect.
     let inherits_password = user.derived_from.is_some()
-        && !deployment.declares_users()
-        && deployment.shared_settings.get(REQUIREPASS).is_some_and(|shared| shared.value == password.value);
+        && !set.declares_users()
+        && set.shared_settings.get(REQUIREPASS).is_some_and(|shared| shared.value == password.value);
     if inherits_password || matches!(password.origin, Origin::Derived(..)) {
         return None;
     }
@@ -60,7 +59,7 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
     // password, which differs from this node's; or it is derived as `off`, because other users are declared.
     let (label, help) = if user.derived_from.is_none() {
         ("the default user is declared here", "remove it, and give `default` its `password`")
-    } else if !deployment.declares_users() {
+    } else if !set.declares_users() {
         (
             "this makes cachewright generate one ACL file for all nodes",
             "set it for the whole deployment, or remove it",
@@ -72,12 +71,11 @@ fn check_node(deployment: &Deployment, node: &Node) -> Option<Diagnostic> {
         )
     };
     Some(
-        Diagnostic::new(RULE, span, title)
+        cx.finding(span, title)
             .related(user.name.span, label)
             .help_for_spec(help)
             .help_for_files("give the user `default` this password in its ACL rules, then remove this line")
-            .note("the rules of the default user, in an ACL file or a `user` line, replace this password")
-            .owned_by(name),
+            .note("the rules of the default user, in an ACL file or a `user` line, replace this password"),
     )
 }
 

@@ -3,16 +3,17 @@
 //! Redis reads no settings from its environment. Only the start scripts of some images turn variables such as
 //! `REDIS_PASSWORD` into settings. The rule also tells other rules when such a variable explains a missing setting.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
-use cachewright_model::Model;
+use cachewright_diagnostic::Spanned;
+use cachewright_model::NodeKind;
 use cachewright_servers::names::{
     APPENDONLY, MAXMEMORY, MAXMEMORY_POLICY, RENAME_COMMAND, REPLICAOF, REQUIREPASS,
 };
 
-use crate::rule;
-use crate::runtime::{HostedServer, Program};
+use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("ignored-variable", group: Settings, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
 /// The names that people expect to work after `REDIS_` or `VALKEY_`, by directive. `None` marks variables with
 /// command-line options, which can set any directive.
@@ -26,34 +27,34 @@ const VARIABLES: [(Option<&str>, &[&str]); 7] = [
     (None, &["ARGS", "EXTRA_FLAGS"]),
 ];
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let Some(server) = HostedServer::new(model) else { return };
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
     // `open-server` reports the password of a server that others can reach.
-    let is_open = super::open_server::public_entry(&server).is_some();
+    let is_open = super::open_server::public_entry(server).is_some();
     let mut ignored =
-        ignored_variables(&server).filter(|(_, directive)| !is_open || *directive != Some(REQUIREPASS));
+        ignored_variables(server).filter(|(_, directive)| !is_open || *directive != Some(REQUIREPASS));
     let Some((variable, directive)) = ignored.next() else { return };
     let name = &variable.value;
     let (effect, help) = match directive {
-        Some(REQUIREPASS) => (", so it has no password", password_help(&server)),
+        Some(REQUIREPASS) => (", so it has no password", password_help(server)),
         Some(directive) => {
             ("", format!("set `{directive}` in its command or configuration file, or remove the variable"))
         }
         None => ("", "move these options into its command, or remove the variable".to_owned()),
     };
-    let mut diagnostic = Diagnostic::new(RULE, variable.span, format!("{server} ignores `{name}`{effect}"))
+    let mut diagnostic = cx
+        .finding(variable.span, format!("{server} ignores `{name}`{effect}"))
         .help(help)
         .note("the server reads no settings from its environment, and neither does anything that starts it");
     for (other, _) in ignored {
         diagnostic = diagnostic.related(other.span, "also ignored");
     }
-    let may_discard_data = ignored_variables(&server)
+    let may_discard_data = ignored_variables(server)
         .any(|(_, directive)| matches!(directive, None | Some(APPENDONLY | REPLICAOF)));
     if may_discard_data {
         diagnostic = diagnostic
             .note("back up its data first: a restart that turns on `appendonly` or `replicaof` discards it");
     }
-    diagnostics.push(diagnostic);
+    cx.report(diagnostic);
 }
 
 /// Each unused variable with its directive, unless that is set in another way.
@@ -94,8 +95,8 @@ pub(super) fn may_be_lost(server: &HostedServer<'_>, name: &str) -> bool {
 /// Help text on how to give this server a password, in the place that its settings come from.
 pub(super) fn password_help(server: &HostedServer<'_>) -> String {
     let variable = server.runtime.image.and_then(|image| image.value.password_variable.as_ref());
-    let step = match (server.program, server.runtime.flags_variable, variable) {
-        (Program::Memcached(_), ..) => "turn on SASL or `--auth-file`".to_owned(),
+    let step = match (server.kind(), server.runtime.flags_variable, variable) {
+        (NodeKind::Memcached, ..) => "turn on SASL or `--auth-file`".to_owned(),
         _ if server.runtime.declares_default_user => "set it in the ACL rules of `user default`".to_owned(),
         // The image's own script starts the server, and reads a variable for the password or for extra flags.
         (_, Some(_), Some(variable)) => format!("set `{variable}`"),

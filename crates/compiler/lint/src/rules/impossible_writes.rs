@@ -1,47 +1,46 @@
 //! Detects a `min-replicas-to-write` above the number of replicas, with which every write fails.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, pluralize};
+use cachewright_diagnostic::{Diagnostics, Level, Span, pluralize};
 use cachewright_model::runtime::{NetworkMode, PortScope};
-use cachewright_model::{Deployment, Model, Node, Topology};
+use cachewright_model::{Fleet, Node, ServerSet, Topology};
 use cachewright_servers::names::MIN_REPLICAS_TO_WRITE;
 
 use crate::failover::{min_replicas_to_write, possible_primaries, requires_replicas_to_write};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Replicas);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model
-        .servers()
-        .filter(|deployment| deployment.all_nodes_resolved && requires_replicas_to_write(deployment))
-    {
-        diagnostics.append(check_deployment(model, deployment));
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if !(set.all_nodes_resolved && requires_replicas_to_write(set)) {
+        return;
     }
+    cx.report_all(check_deployment(cx, set));
 }
 
 /// Reports one finding per spec line that sets `min-replicas-to-write`.
-fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
+fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
-    for (node, replica_count) in possible_primaries(deployment) {
-        let span = deployment.config_for(node).setting_or_node_span(MIN_REPLICAS_TO_WRITE);
-        let required = min_replicas_to_write(&deployment.config_for(node))
-            .and_then(|required| usize::try_from(required).ok());
+    for (node, replica_count) in possible_primaries(set) {
+        let span = node.setting_or_node_span(MIN_REPLICAS_TO_WRITE);
+        let required =
+            min_replicas_to_write(&set.server(node)).and_then(|required| usize::try_from(required).ok());
         let Some(required) = required else { continue };
         if required <= replica_count || reported.contains(&span) {
             continue;
         }
         reported.push(span);
-        let name = &deployment.name.value;
+        let name = &set.name.value;
         // Name the node only if it has its own value, and a name that differs from the deployment's.
-        let subject = if node.overrides.get(MIN_REPLICAS_TO_WRITE).is_some() && node.id.0 != *name {
+        let subject = if node.config.setting(MIN_REPLICAS_TO_WRITE).is_some() && node.id.0 != *name {
             format!("`{}` of `{name}`", node.id)
         } else {
             format!("`{name}`")
         };
         let title = format!(
             "{subject} refuses all writes: `{MIN_REPLICAS_TO_WRITE}` is {required}, but {}",
-            describe_replicas(deployment, replica_count)
+            describe_replicas(set, replica_count)
         );
         let help = match replica_count {
             0 => "remove it".to_owned(),
@@ -49,11 +48,11 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
             // A failover leaves the new primary with one replica fewer.
             _ => format!("lower it to {}, or add replicas", replica_count - 1),
         };
-        let mut diagnostic = Diagnostic::new(RULE, span, title)
+        let mut diagnostic = cx
+            .finding(span, title)
             .help(help)
-            .note("clients get \"NOREPLICAS Not enough good replicas to write.\"")
-            .owned_by(name);
-        if replica_count == 0 && is_reachable_from_other_hosts(model, node) {
+            .note("clients get \"NOREPLICAS Not enough good replicas to write.\"");
+        if replica_count == 0 && is_reachable_from_other_hosts(cx.fleet, node) {
             diagnostic.level = Level::Warning;
             diagnostic = diagnostic.note("it may have replicas elsewhere, because other hosts can reach it");
         }
@@ -63,19 +62,19 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Diagnostics {
 }
 
 /// Whether a container publishes a port, or is on its host's network.
-fn is_reachable_from_other_hosts(model: &Model, node: &Node) -> bool {
-    let peers = model.peers.iter().filter(|peer| peer.name.span == node.span);
-    peers.flat_map(|peer| &peer.runtime).any(|runtime| {
+fn is_reachable_from_other_hosts(fleet: &Fleet<'_>, node: &Node) -> bool {
+    let peers = fleet.peers.iter().filter(|peer| peer.name.span == node.span);
+    peers.filter_map(|peer| peer.runtime()).any(|runtime| {
         runtime.network.is_some_and(|network| network.value == NetworkMode::Host)
             || runtime.ports.iter().any(|port| port.scope >= PortScope::Restricted)
     })
 }
 
 /// Describes the replica count for a message, such as "each primary has 2 replicas".
-pub(super) fn describe_replicas(deployment: &Deployment, replica_count: usize) -> String {
+pub(super) fn describe_replicas(set: &ServerSet, replica_count: usize) -> String {
     let replicas =
         if replica_count == 0 { "no replicas".to_owned() } else { pluralize(replica_count, "replica") };
-    match deployment.topology {
+    match set.topology {
         Topology::Standalone => "standalone servers have no replicas".to_owned(),
         Topology::Cluster { .. } => format!("each primary has {replicas}"),
         Topology::Replicated { .. } | Topology::Sentinel { .. } => format!("its primary has {replicas}"),

@@ -4,12 +4,15 @@
 //! peers. A [`Link`] is a connection that one server or sentinel (its `client`) opens to another (its `server`).
 //! [`check_deployments`] checks the settings of each deployment, and the `tls` table from which a spec derives them.
 
+use cachewright_model::Deployment;
+use cachewright_model::Model;
+use cachewright_model::Part;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span, Spanned};
 use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::spec::TlsSpec;
-use cachewright_model::{Deployment, Model, Monitor, ReadConfig, Topology};
+use cachewright_model::{Monitor, ServerSet, Topology};
 use cachewright_servers::names::{
     ANNOUNCE_PORT, PORT, REPLICA_ANNOUNCE_PORT, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE,
     TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_PORT, TLS_REPLICATION,
@@ -19,40 +22,40 @@ use cachewright_servers::value::StartupError;
 use super::peers_locked_out::broken_link;
 use super::plaintext_links::is_plain_bus_beside_tls;
 use crate::nodes::tls_errors;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("incomplete-tls", group: Security, level: Error, enabled: Always, needs: Settings & SelfManaged | Addresses);
+checks!(Fleet(check), Spec(check_spec));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if model.knowledge.known.has(Fact::Addresses) {
+fn check(cx: &Context<'_>) {
+    if cx.fleet.knowledge.known.has(Fact::Addresses) {
         let mut reported_spans = BTreeSet::new();
         let mut reported_clients = BTreeSet::new();
-        for link in model.links() {
+        for link in cx.fleet.links() {
             // One mistake breaks many links, so each client and each line is only reported once.
             if let Some(found) = check_link(&link)
                 && reported_clients.insert(link.client.declaration().span)
                 && reported_spans.insert(found.span())
             {
-                diagnostics.push(found);
+                cx.report(found);
             }
         }
     }
-    if model.knowledge.known.has(Fact::Settings) {
-        check_deployments(model, diagnostics);
+    if cx.fleet.knowledge.known.has(Fact::Settings) {
+        check_sets(cx);
     }
 }
 
 /// Reports a server or sentinel that uses TLS where its peer does not, or the other way round.
 fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
-    let client = link.client.config;
-    let server = link.server.config;
+    let Link { client, server, .. } = link;
     let tls_setting = link.tls_setting();
-    let uses_tls = client.boolean(tls_setting)?;
+    let uses_tls = client.config.boolean(tls_setting)?;
     let port = match link.written_port {
         Some(port) => i128::from(port),
         None => announced_port(link)?,
     };
-    if uses_tls && Some(port) == server.number(PORT) {
+    if uses_tls && Some(port) == server.config.number(PORT) {
         // Point at the line that chose the port: the client's if it names one, or else the server's.
         let (span, help) = match link.written_port {
             Some(_) => (link.span, format!("give {} a `tls-port`, and connect to that", link.server)),
@@ -70,8 +73,8 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
                 .help(help),
         );
     }
-    let has_plain_bus = matches!(link.kind, LinkKind::Cluster) && is_plain_bus_beside_tls(server);
-    if uses_tls || has_plain_bus || Some(port) != server.number(TLS_PORT) {
+    let has_plain_bus = matches!(link.kind, LinkKind::Cluster) && is_plain_bus_beside_tls(server.config);
+    if uses_tls || has_plain_bus || Some(port) != server.config.number(TLS_PORT) {
         return None;
     }
     Some(
@@ -92,7 +95,7 @@ fn announced_port(link: &Link<'_>) -> Option<i128> {
     }
     // The cluster bus has a port of its own, and a port that is announced by hand may be forwarded to either.
     let has_own_port = server.number(REPLICA_ANNOUNCE_PORT).is_some_and(|port| port != 0)
-        || (link.server.is_sentinel() && link.server.sentinel_directive(ANNOUNCE_PORT).is_some());
+        || (link.server.is_sentinel() && link.server.config.sentinel_directive(ANNOUNCE_PORT).is_some());
     let is_unknown = [TLS_PORT, TLS_REPLICATION].iter().any(|name| link.server.is_unknown(name));
     if matches!(link.kind, LinkKind::Cluster) || has_own_port || is_unknown {
         return None;
@@ -100,31 +103,39 @@ fn announced_port(link: &Link<'_>) -> Option<i128> {
     if server.bool_equals(TLS_REPLICATION, true) { tls_port.or(Some(port)) } else { Some(port) }
 }
 
-fn check_deployments(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in model.servers_and_sentinels() {
-        // Without TLS in the build, the other findings would only follow from that.
-        if let Some(diagnostic) = check_build(servers) {
-            diagnostics.push(diagnostic);
+fn check_sets(cx: &Context<'_>) {
+    // `check_build` reports TLS in a build without it.
+    for servers in cx.fleet.servers_and_sentinels().filter(|servers| !servers.lacks(&[Part::Tls])) {
+        cx.report_all(check_certificates(cx, servers));
+        if servers.is_server() {
+            cx.report_all(check_nodes_agree(cx, servers));
+        }
+    }
+}
+
+/// Checks the `tls` tables of a spec.
+fn check_spec(cx: &Context<'_>, model: &Model) {
+    for deployment in model.servers_and_sentinels() {
+        if let Some(diagnostic) = check_build(cx, deployment) {
+            cx.report(diagnostic);
             continue;
         }
-        diagnostics.append(check_certificates(servers));
-        diagnostics.extend(check_second_port(servers));
-        if servers.is_server() {
-            diagnostics.append(check_plaintext_links(servers));
-            diagnostics.append(check_nodes_agree(servers));
+        cx.report_all(check_second_port(cx, deployment));
+        if deployment.is_server() {
+            cx.report_all(check_plaintext_links(cx, deployment));
         }
     }
     for deployment in model.servers() {
-        let Topology::Sentinel { monitor, .. } = &deployment.topology else { continue };
-        let sentinel_set = model.sentinel_set(&monitor.sentinel_set);
-        if let Some(sentinel_set) = sentinel_set {
-            diagnostics.extend(check_sentinels_agree(deployment, monitor, sentinel_set));
+        if let Topology::Sentinel { monitor, .. } = &deployment.topology
+            && let Some(sentinels) = model.sentinel_set(&monitor.sentinel_set)
+        {
+            cx.report_all(check_sentinels_agree(cx, deployment, &monitor, sentinels));
         }
     }
 }
 
 /// Reports a `tls` table in the spec for servers that were built without TLS support.
-fn check_build(servers: &Deployment) -> Option<Diagnostic> {
+fn check_build(cx: &Context<'_>, servers: &Deployment) -> Option<Diagnostic> {
     if servers.target.build.tls {
         return None;
     }
@@ -133,7 +144,7 @@ fn check_build(servers: &Deployment) -> Option<Diagnostic> {
         servers.spec.build.as_ref().and_then(|build| build.tls).map_or(servers.name.span, |flag| flag.span);
     let title = format!("{servers} has a TLS table, but is built without TLS");
     Some(
-        Diagnostic::new(RULE, certificate_span(tls.span, &tls.value), title)
+        cx.finding(certificate_span(tls.span, &tls.value), title)
             .related(build, "the build is declared here")
             .help("remove the table, or run a build with TLS")
             .owned_by(servers.owner()),
@@ -141,11 +152,11 @@ fn check_build(servers: &Deployment) -> Option<Diagnostic> {
 }
 
 /// Reports `plain-port = true` in a `tls` table without `port`. TLS then takes over the server's only port.
-fn check_second_port(servers: &Deployment) -> Option<Diagnostic> {
+fn check_second_port(cx: &Context<'_>, servers: &Deployment) -> Option<Diagnostic> {
     let tls = servers.spec.tls.as_ref()?;
     let flag = tls.plain_port.filter(|flag| flag.value && tls.port.is_none())?;
     Some(
-        Diagnostic::new(RULE, flag.span, format!("{servers} has only one port, and that uses TLS"))
+        cx.finding(flag.span, format!("{servers} has only one port, and that uses TLS"))
             .help("add `port = …` to the table for a TLS port next to the plain one")
             .owned_by(servers.owner()),
     )
@@ -157,7 +168,7 @@ fn certificate_span(table: Span, tls: &TlsSpec) -> Span {
 }
 
 /// Reports a missing certificate, key or CA, without which the server does not start.
-fn check_certificates(servers: &Deployment) -> Diagnostics {
+fn check_certificates(cx: &Context<'_>, servers: &ServerSet) -> Diagnostics {
     const ENABLING_SETTINGS: [&str; 3] = [TLS_PORT, TLS_REPLICATION, TLS_CLUSTER];
     const TLS_SETTINGS: [&str; 8] = [
         TLS_PORT,
@@ -170,23 +181,23 @@ fn check_certificates(servers: &Deployment) -> Diagnostics {
         TLS_CA_CERT_DIR,
     ];
     let mut diagnostics = Diagnostics::default();
-    if servers.has_invalid(&TLS_SETTINGS) {
+    if servers.is_unknown(&TLS_SETTINGS) {
         return diagnostics;
     }
     // A table without its certificate or key is already reported as `missing-key`.
-    if servers.spec.tls.as_ref().is_some_and(|tls| tls.cert_file.is_none() || tls.key_file.is_none()) {
+    if servers.tls.is_some()
+        && [TLS_CERT_FILE, TLS_KEY_FILE].iter().any(|name| servers.shared_settings.get(name).is_none())
+    {
         return diagnostics;
     }
     for (problem, node) in tls_errors(servers) {
-        let enabling_setting =
-            ENABLING_SETTINGS.iter().find(|name| servers.config_for(node).setting(name).is_some());
-        let cause =
-            enabling_setting.map_or(node.span, |name| servers.config_for(node).setting_or_node_span(name));
-        let span = servers.spec.tls.as_ref().map_or(cause, |tls| certificate_span(tls.span, &tls.value));
+        let enabling_setting = ENABLING_SETTINGS.iter().find(|name| node.config.setting(name).is_some());
+        let cause = enabling_setting.map_or(node.span, |name| node.setting_or_node_span(name));
+        let span = servers.tls.and(node.config.span(TLS_CERT_FILE)).unwrap_or(cause);
         let diagnostic = match problem {
             StartupError::TlsWithoutCertificate => {
                 let title = format!("{servers} uses TLS without a certificate and its key");
-                Diagnostic::new(RULE, cause, title)
+                cx.finding(cause, title)
                     .help_for_spec(
                         "declare both in a table: `tls = { cert-file = …, key-file = …, ca-cert-file = … }`",
                     )
@@ -195,7 +206,7 @@ fn check_certificates(servers: &Deployment) -> Diagnostics {
             }
             StartupError::TlsWithoutCa => {
                 let title = format!("{servers} checks certificates, but has no CA to check them with");
-                Diagnostic::new(RULE, span, title)
+                cx.finding(span, title)
                     .help_for_spec("add `ca-cert-file` or `ca-cert-dir` to the table")
                     .help_for_files("set `tls-ca-cert-file` or `tls-ca-cert-dir`")
                     .note("client certificates are checked by default; those of primaries and other nodes always are")
@@ -219,7 +230,7 @@ struct PeerTraffic {
 }
 
 /// Reports replication or a cluster bus that is configured without TLS although the servers only have a TLS port.
-fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
+fn check_plaintext_links(cx: &Context<'_>, deployment: &Deployment) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let (Some(tls), Some(spec)) = (deployment.tls, &deployment.spec.tls) else { return diagnostics };
     if tls.has_plain_port {
@@ -236,7 +247,8 @@ fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
         PeerTraffic {
             key: "cluster-bus",
             uses_tls: spec.cluster_bus,
-            exists: deployment.in_cluster() && !deployment.configs().all(is_plain_bus_beside_tls),
+            exists: deployment.in_cluster()
+                && !deployment.servers().all(|server| is_plain_bus_beside_tls(server.config)),
             senders: "the nodes",
         },
     ];
@@ -253,7 +265,7 @@ fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
             "add `port = …` to the table for a TLS port next to the plain one"
         };
         diagnostics.push(
-            Diagnostic::new(RULE, flag.span, title)
+            cx.finding(flag.span, title)
                 .help(format!("remove `{key} = false`, or {other_way}"))
                 .note(format!("{senders} would send plain text to a TLS port"))
                 .owned_by(&deployment.name),
@@ -263,18 +275,17 @@ fn check_plaintext_links(deployment: &Deployment) -> Diagnostics {
 }
 
 /// Reports a deployment in which `tls-replication` or `tls-cluster` is on for some nodes and off for others.
-fn check_nodes_agree(servers: &Deployment) -> Diagnostics {
+fn check_nodes_agree(cx: &Context<'_>, servers: &ServerSet) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let switches = [TLS_REPLICATION, TLS_CLUSTER];
-    for name in switches.into_iter().filter(|name| !servers.has_invalid(&[name])) {
-        let tls_node = servers.nodes.iter().find(|node| servers.config_for(node).bool_equals(name, true));
-        let plaintext_node =
-            servers.nodes.iter().find(|node| !servers.config_for(node).bool_equals(name, true));
+    for name in switches.into_iter().filter(|name| !servers.is_unknown(&[name])) {
+        let tls_node = servers.nodes.iter().find(|node| node.config.bool_equals(name, true));
+        let plaintext_node = servers.nodes.iter().find(|node| !node.config.bool_equals(name, true));
         let (Some(tls_node), Some(plaintext_node)) = (tls_node, plaintext_node) else { continue };
         let title = format!("`{name}` is on for `{}`, but off for `{}`", tls_node.id, plaintext_node.id);
         diagnostics.push(
-            Diagnostic::new(RULE, servers.config_for(plaintext_node).setting_or_node_span(name), title)
-                .related(servers.config_for(tls_node).setting_or_node_span(name), "on here")
+            cx.finding(plaintext_node.setting_or_node_span(name), title)
+                .related(tls_node.setting_or_node_span(name), "on here")
                 .help("remove it, and use one TLS table for all nodes")
                 .owned_by(servers.owner()),
         );
@@ -284,6 +295,7 @@ fn check_nodes_agree(servers: &Deployment) -> Diagnostics {
 
 /// Reports sentinels that use TLS while the servers they monitor do not, or the other way round.
 fn check_sentinels_agree(
+    cx: &Context<'_>,
     deployment: &Deployment,
     monitor: &Monitor,
     sentinel_set: &Deployment,
@@ -317,7 +329,7 @@ fn check_sentinels_agree(
         Some(table) => Some(certificate_span(table.span, &table.value)),
         None => side_with_tls.tls.map(|tls| tls.span),
     };
-    let mut diagnostic = Diagnostic::new(RULE, monitor.sentinel_set.span, title).help(help);
+    let mut diagnostic = cx.finding(monitor.sentinel_set.span, title).help(help);
     if let Some(tls_span) = tls_span {
         diagnostic = diagnostic.related(tls_span, "TLS is declared here");
     }

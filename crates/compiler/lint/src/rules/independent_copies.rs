@@ -1,27 +1,29 @@
 //! Detects several copies of a standalone server behind one service name. Each copy has its own data, so clients see
 //! different keys on each connection.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
+use cachewright_diagnostic::{Diagnostic, Spanned};
 use cachewright_model::runtime::Workload;
-use cachewright_model::{Model, ReadConfig};
 use cachewright_servers::names::{CLUSTER_ENABLED, REPLICAOF};
 
-use crate::rule;
-use crate::runtime::{HostedServer, Program};
+use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("independent-copies", group: Topology, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_server(cx, server));
 }
 
-fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let runtime = server.runtime;
-    let copies = runtime.replicas.filter(|copies| copies.value > 1 && !runtime.is_managed)?;
-    if matches!(server.program, Program::Memcached(_)) {
+    let copies = runtime
+        .replicas
+        .filter(|copies| copies.value > 1 && !runtime.is_managed && !runtime.is_partly_read)?;
+    if server.set.is_memcached() {
         // Clients of memcached spread their keys over all addresses of a name, so only a single address is a fault.
         let help = "set `clusterIP: None` in its Service, and give clients the address of each pod";
-        return runtime.has_only_shared_addresses.then(|| finding(server, copies).help(help));
+        return runtime.has_only_shared_addresses.then(|| finding(cx, server, copies).help(help));
     }
     let has_one_name = match runtime.workload.map(|workload| workload.value) {
         Some(Workload::Deployment | Workload::ReplicaSet | Workload::ReplicationController) => {
@@ -35,14 +37,14 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         return None;
     }
     Some(
-        finding(server, copies)
+        finding(cx, server, copies)
             .help("move the data to one server and run only that, or set up replication or a cluster"),
     )
 }
 
-fn finding(server: &HostedServer<'_>, copies: Spanned<u32>) -> Diagnostic {
+fn finding(cx: &Context<'_>, server: &HostedServer<'_>, copies: Spanned<u32>) -> Diagnostic {
     let title =
         format!("the {} copies of {server} share one service name, but each has its own data", copies.value);
-    Diagnostic::new(RULE, copies.span, title)
+    cx.finding(copies.span, title)
         .note("each connection reaches any of them, so clients miss keys that they have just written")
 }

@@ -1,7 +1,8 @@
 //! Detects cluster settings outside a cluster, and settings that a cluster ignores.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Suggestion};
-use cachewright_model::{Deployment, Model, Origin, Setting, SettingValue};
+use cachewright_diagnostic::{Help, Suggestion};
+use cachewright_model::Doubt;
+use cachewright_model::{ConfigValue, Origin, ServerSet, Setting};
 use cachewright_servers::catalog::{DirectiveGroup, SettingOwner};
 use cachewright_servers::names::{
     CLUSTER_DATABASES, CLUSTER_ENABLED, CLUSTER_REPLICA_NO_FAILOVER, DATABASES, REPLICA_PRIORITY,
@@ -9,38 +10,44 @@ use cachewright_servers::names::{
 use cachewright_servers::value::Value;
 
 use crate::nodes::is_cluster_enabled;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("ineffective-setting", group: Topology, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        if deployment.has_invalid(&[CLUSTER_ENABLED]) {
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if set.is_unknown(&[CLUSTER_ENABLED]) {
+        return;
+    }
+    let Some(first) = set.nodes.first() else { return };
+    let per_node = set.nodes.iter().flat_map(|node| node.config.settings.own.list());
+    for setting in set.shared_settings.list().chain(per_node) {
+        // Only lines written for this deployment count. A profile may also serve deployments that need the setting.
+        let (Origin::Deployment(span)
+        | Origin::Node(span)
+        | Origin::Written(Some(span))
+        | Origin::Running(span)) = setting.origin
+        else {
+            continue;
+        };
+        // Specs based on a packaged redis.conf are full of lines that only repeat the default.
+        if first.config.is_default(setting) || set.doubts.about(&setting.name) == Some(Doubt::Unread) {
             continue;
         }
-        let per_node = deployment.nodes.iter().flat_map(|node| node.overrides.list());
-        for setting in deployment.shared_settings.list().chain(per_node) {
-            // Only lines written for this deployment count. A profile may also serve deployments that need the setting.
-            let (Origin::Deployment(span) | Origin::Node(span)) = setting.origin else { continue };
-            // Specs based on a packaged redis.conf are full of lines that only repeat the default.
-            if deployment.is_default(setting) {
-                continue;
-            }
-            let Some(no_effect) = check_setting(deployment, setting) else { continue };
-            let title = format!("`{}` has no effect in {deployment}: {}", setting.name, no_effect.reason);
-            let mut diagnostic = Diagnostic::new(RULE, span, title);
-            if let Some(note) = no_effect.note {
-                diagnostic = diagnostic.note(note);
-            }
-            diagnostic = match no_effect.help {
-                Some(help) => diagnostic.help(help),
-                None => diagnostic.help("remove it").fix_by_removing(span),
-            };
-            if let Some(topology) = deployment.spec.topology {
-                diagnostic = diagnostic.related(topology.span, "the topology is set here");
-            }
-            diagnostics.push(diagnostic.owned_by(deployment.owner()));
+        let Some(no_effect) = check_setting(set, setting) else { continue };
+        let title = format!("`{}` has no effect in {set}: {}", setting.name, no_effect.reason);
+        let mut diagnostic = cx.finding(span, title);
+        if let Some(note) = no_effect.note {
+            diagnostic = diagnostic.note(note);
         }
+        diagnostic = match no_effect.help {
+            Some(help) => diagnostic.help(help),
+            None => diagnostic.help("remove it").fix_by_removing(span),
+        };
+        if let Some(topology) = set.topology_span {
+            diagnostic = diagnostic.related(topology, "the topology is set here");
+        }
+        cx.report(diagnostic);
     }
 }
 
@@ -53,7 +60,7 @@ struct NoEffect {
 }
 
 /// Why the setting does nothing in this topology. `None` if it takes effect.
-fn check_setting(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
+fn check_setting(servers: &ServerSet, setting: &Setting) -> Option<NoEffect> {
     let directive = setting.directive?;
     if !is_cluster_enabled(servers) {
         // `SettingOwner::Operator` marks the settings that the user chooses, as opposed to those that cachewright
@@ -86,8 +93,8 @@ fn check_setting(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
     }
 }
 
-fn check_databases(servers: &Deployment, setting: &Setting) -> Option<NoEffect> {
-    let SettingValue::Value(Value::Integer(number)) = setting.value else { return None };
+fn check_databases(servers: &ServerSet, setting: &Setting) -> Option<NoEffect> {
+    let ConfigValue::Known(Value::Integer(number)) = setting.value else { return None };
     if number <= 1 {
         return None;
     }

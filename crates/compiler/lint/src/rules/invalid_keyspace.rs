@@ -4,24 +4,25 @@
 //! the generated client caches values there; with "none", it is not cached. A *tag* is a second pattern that groups
 //! keys. Sizes such as `elements` only feed the memory estimate.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Span};
 use cachewright_model::spec::{DataType, Strategy};
 use cachewright_model::{Deployment, Keyspace, Model, Tag};
 use cachewright_servers::catalog::Feature;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("invalid-keyspace", group: Keyspaces, level: Error, enabled: Always, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.keyspaces.iter().flat_map(sizes_of_other_types));
-    diagnostics.extend(model.keyspaces.iter().filter_map(check_sizes));
+fn check(cx: &Context<'_>, model: &Model) {
+    cx.report_all(model.keyspaces.iter().flat_map(|item| sizes_of_other_types(cx, item)));
+    cx.report_all(model.keyspaces.iter().filter_map(|item| check_sizes(cx, item)));
     for (keyspace, deployment) in model.keyspaces_with_deployments() {
         let problems =
             unsupported_features(keyspace, deployment).into_iter().chain(unusable_client_features(keyspace));
         for Problem { span, description, help } in problems {
             let title = format!("`{}` {description}", keyspace.name.value);
-            diagnostics.push(Diagnostic::new(RULE, span, title).help(help).owned_by(&deployment.name));
+            cx.report(cx.finding(span, title).help(help).owned_by(&deployment.name));
         }
     }
 }
@@ -54,7 +55,7 @@ fn unsupported_features(keyspace: &Keyspace, deployment: &Deployment) -> Vec<Pro
         problems.push(Problem::new(data_type.span, "needs the JSON module", help));
     }
     let has_no_replicas =
-        deployment.all_nodes_resolved && deployment.invalid_settings.is_empty() && !deployment.has_replicas();
+        deployment.all_nodes_resolved && !deployment.has_gaps() && !deployment.has_replicas();
     if let Some(waits) = keyspace.spec.wait_for_replica
         && waits.value
         && has_no_replicas
@@ -135,7 +136,7 @@ fn unusable_tag(keyspace: &Keyspace, tag: &Tag) -> Option<Problem> {
 }
 
 /// Reports the keys for the memory estimate, such as `elements`, that do not apply to the keyspace's type.
-fn sizes_of_other_types(keyspace: &Keyspace) -> Vec<Diagnostic> {
+fn sizes_of_other_types(cx: &Context<'_>, keyspace: &Keyspace) -> Vec<Diagnostic> {
     use DataType::{Bitmap, Hash, Hyperloglog, Json, Stream, Zset};
     let spec = &keyspace.spec;
     let data_type = keyspace.data_type.value;
@@ -165,18 +166,15 @@ fn sizes_of_other_types(keyspace: &Keyspace) -> Vec<Diagnostic> {
     for (key, span) in inapplicable {
         let Some(span) = span else { continue };
         let title = format!("`{}` is a {}, which has no `{key}`", keyspace.name.value, data_type.name());
-        diagnostics.push(
-            Diagnostic::new(RULE, span, title)
-                .help("remove it, or set `type`")
-                .owned_by(&keyspace.deployment),
-        );
+        diagnostics
+            .push(cx.finding(span, title).help("remove it, or set `type`").owned_by(&keyspace.deployment));
     }
     diagnostics
 }
 
-fn check_sizes(keyspace: &Keyspace) -> Option<Diagnostic> {
+fn check_sizes(cx: &Context<'_>, keyspace: &Keyspace) -> Option<Diagnostic> {
     let (span, problem) = impossible_size(keyspace)?;
-    let diagnostic = Diagnostic::new(RULE, span, format!("`{}` {problem}", keyspace.name.value));
+    let diagnostic = cx.finding(span, format!("`{}` {problem}", keyspace.name.value));
     Some(diagnostic.help("correct it; see `cachewright explain memory`").owned_by(&keyspace.deployment))
 }
 

@@ -1,19 +1,20 @@
 //! Detects entries of `[lints]` that name a rule whose level cannot change.
 
 use cachewright_diagnostic::builtin::INVALID_LINT;
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner, Rule, Spanned};
+use cachewright_diagnostic::{Diagnostic, Owner, Rule, Spanned};
 use cachewright_model::Model;
 use cachewright_model::spec::{Lint, NameMap};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!(INVALID_LINT);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for (owner, lints) in lint_tables(model) {
         for entry in lints.entries() {
-            if let Some(diagnostic) = validate_name(&entry.name) {
-                diagnostics.push(match owner {
+            if let Some(diagnostic) = validate_name(cx, &entry.name) {
+                cx.report(match owner {
                     Some(name) => diagnostic.owned_by(name),
                     None => diagnostic,
                 });
@@ -30,16 +31,16 @@ pub(crate) fn lint_tables(model: &Model) -> impl Iterator<Item = (Option<Owner<&
 }
 
 /// Reports a key of `[lints]` that names a rule which is not a lint.
-fn validate_name(name: &Spanned<String>) -> Option<Diagnostic> {
+fn validate_name(cx: &Context<'_>, name: &Spanned<String>) -> Option<Diagnostic> {
     let rule = Rule::from_name(name).filter(|rule| !rule.is_lint())?;
     let diagnostic = if rule.is_offline() {
-        Diagnostic::new(RULE, name.span, format!("`{}` is always an error", name.value))
+        cx.finding(name.span, format!("`{}` is always an error", name.value))
             .help("remove the line, and fix what the rule reports")
             .note("it reports servers that would not start or would not match the spec")
     } else {
         // A rule about running servers.
         let title = format!("`[lints]` cannot change the level of `{}`", name.value);
-        Diagnostic::new(RULE, name.span, title).help("remove the line")
+        cx.finding(name.span, title).help("remove the line")
     };
     Some(diagnostic.fix_by_removing(name.span))
 }

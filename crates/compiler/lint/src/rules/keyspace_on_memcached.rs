@@ -1,14 +1,14 @@
 //! Detects keyspaces on memcached that need features of Redis.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::spec::{DataType, Strategy};
 use cachewright_model::{Keyspace, Model};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("keyspace-on-memcached", group: Keyspaces, level: Error, enabled: Always, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for keyspace in model.memcached().flat_map(|deployment| model.keyspaces_in(&deployment.name)) {
         let Keyspace { data_type, strategy, spec, .. } = keyspace;
         let mut unsupported = Vec::new();
@@ -29,7 +29,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         for (span, limitation) in unsupported {
             let title = format!("`{}` is on memcached, which {limitation}", keyspace.name.value);
             let help = "remove this line, or move the keyspace to Redis or Valkey";
-            diagnostics.push(Diagnostic::new(RULE, span, title).help(help).owned_by(&keyspace.deployment));
+            cx.report(cx.finding(span, title).help(help).owned_by(&keyspace.deployment));
         }
     }
 }

@@ -1,19 +1,20 @@
 //! Detects deployments whose keyspaces are estimated to need more than the memory limit.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::Model;
 use cachewright_model::sizing::{KeyspaceSizing, Sizing, estimate};
 use cachewright_servers::value::format_bytes;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("keyspaces-exceed-memory", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(estimate(model).iter().filter_map(check_deployment));
+fn check(cx: &Context<'_>, model: &Model) {
+    cx.report_all(estimate(model).iter().filter_map(|item| check_deployment(cx, item)));
 }
 
-fn check_deployment(sizing: &Sizing<'_>) -> Option<Diagnostic> {
+fn check_deployment(cx: &Context<'_>, sizing: &Sizing<'_>) -> Option<Diagnostic> {
     let needed = sizing.per_server();
     #[allow(clippy::cast_precision_loss, reason = "it is compared with an estimate")]
     let limit = sizing.limit? as f64;
@@ -34,8 +35,7 @@ fn check_deployment(sizing: &Sizing<'_>) -> Option<Diagnostic> {
         ),
         _ => "add memory or servers, or store less".to_owned(),
     };
-    let mut diagnostic =
-        Diagnostic::new(RULE, sizing.deployment.span, title).help(help).owned_by(sizing.deployment);
+    let mut diagnostic = cx.finding(sizing.deployment.span, title).help(help).owned_by(sizing.deployment);
     diagnostic.notes.extend(sizing.keyspaces.iter().map(|size| {
         format!("`{}`: {} × {} = {}", size.keyspace.name.value, size.keys, size.per_key, size.per_server())
     }));

@@ -1,33 +1,39 @@
 //! Detects `logfile stdout`, which creates a file of that name instead of logging to standard output.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_diagnostic::Span;
+use cachewright_model::Server;
+use cachewright_model::ServerSet;
 use cachewright_servers::names::LOGFILE;
 use cachewright_servers::value::Value;
 
 use crate::nodes::{describe_nodes, group_by_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("log-file-called-stdout", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(ServersAndSentinels(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in model.servers_and_sentinels() {
-        for (span, nodes) in group_by_span(servers, stream_logfile_span) {
-            let title =
-                format!("the log of {} goes to a file named after a standard stream", describe_nodes(&nodes));
-            let diagnostic = Diagnostic::new(RULE, span, title)
-                .suggest_at(nodes[0].value_span(LOGFILE), "log to standard output, the default", LOGFILE, "")
-                .note("the file is in the data directory and never rotated, and the journal stays empty");
-            diagnostics.push(diagnostic.owned_by(servers.owner()));
-        }
+fn check(cx: &Context<'_>, servers: &ServerSet) {
+    for (span, nodes) in group_by_span(servers, stream_logfile_span) {
+        let title =
+            format!("the log of {} goes to a file named after a standard stream", describe_nodes(&nodes));
+        let diagnostic = cx
+            .finding(span, title)
+            .suggest_at(
+                nodes[0].config.value_span(LOGFILE),
+                "log to standard output, the default",
+                LOGFILE,
+                "",
+            )
+            .note("the file is in the data directory and never rotated, and the journal stays empty");
+        cx.report(diagnostic);
     }
 }
 
 /// The span of a `logfile` that is the name of a standard stream.
-pub(super) fn stream_logfile_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let Some(Value::Text(text)) = server.value(LOGFILE) else { return None };
+pub(super) fn stream_logfile_span(server: &Server<'_>) -> Option<Span> {
+    let Some(Value::Text(text)) = server.config.value(LOGFILE) else { return None };
     let is_stream = [&b"stdout"[..], b"stderr"].iter().any(|name| text.eq_ignore_ascii_case(name));
-    if is_stream { server.span(LOGFILE) } else { None }
+    if is_stream { server.config.span(LOGFILE) } else { None }
 }
 
 #[cfg(test)]

@@ -1,26 +1,19 @@
 //! Detects a memcached verbosity of 2 or more, which logs every command with its key.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_model::Server;
 use cachewright_servers::names::VERBOSE;
 
-use crate::memcached::MemcachedServer;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("logs-every-command", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Memcached(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for server in MemcachedServer::all(model) {
-        let Some((_, span)) = server.explicit_number(VERBOSE).filter(|(level, _)| *level > 1) else {
-            continue;
-        };
-        let title = format!("`{}` logs every command with its key", server.deployment_name());
-        diagnostics.push(
-            Diagnostic::new(RULE, span, title)
-                .help("remove the option; to debug, send `verbosity 2` to the server")
-                .owned_by(server.deployment_name()),
-        );
-    }
+fn check(cx: &Context<'_>, server: Server<'_>) {
+    let Some((_, span)) = server.explicit_number(VERBOSE).filter(|(level, _)| *level > 1) else {
+        return;
+    };
+    let title = format!("`{}` logs every command with its key", server.set.name.as_str());
+    cx.report(cx.finding(span, title).help("remove the option; to debug, send `verbosity 2` to the server"));
 }
 
 #[cfg(test)]

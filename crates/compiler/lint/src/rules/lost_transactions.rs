@@ -1,35 +1,34 @@
 //! Detects a default user with fewer permissions than other users that write. Some versions replay the transactions in
 //! the append-only file (AOF) as the default user, and skip the commands that it may not run.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::ServerSet;
 use cachewright_model::users::{DEFAULT_USER, Permissions};
-use cachewright_model::{Deployment, Model, ReadConfig};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::APPENDONLY;
 
 use crate::access::has_invalid_users;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("lost-transactions", group: Durability, level: Warning, enabled: ByDefault, needs: Settings & Users);
+checks!(Servers(check));
 
 /// Measured: 6.2.6 and 8.6.2 keep the transactions, 7.0.15 to 8.0.2 lose them. So does Valkey up to 9.1.0.
 const AFFECTED_REDIS: std::ops::Range<Version> = Version::new(7, 0, 0)..Version::new(8, 6, 0);
 /// One write command for each common type.
 const WRITES: [&str; 6] = ["set", "hset", "lpush", "sadd", "zadd", "xadd"];
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        if is_affected_version(deployment) && deployment.managed.is_none() && !has_invalid_users(deployment) {
-            diagnostics.extend(check_deployment(deployment));
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if is_affected_version(set) && !set.platform.is_managed() && !has_invalid_users(set) {
+        cx.report_all(check_deployment(cx, set));
     }
 }
 
-fn is_affected_version(deployment: &Deployment) -> bool {
-    let versions = deployment.target.versions;
+fn is_affected_version(set: &ServerSet) -> bool {
+    let versions = set.target.versions;
     let overlaps_affected_redis =
         versions.last >= AFFECTED_REDIS.start && versions.first < AFFECTED_REDIS.end;
-    deployment.target.engine != Engine::Redis || overlaps_affected_redis
+    set.target.engine != Engine::Redis || overlaps_affected_redis
 }
 
 /// Whether a user with the permissions `writer` can make a write that the default user cannot replay.
@@ -41,17 +40,15 @@ fn can_write_more(writer: &Permissions, default_user: &Permissions) -> bool {
     writer.enabled && writes.any(|command| !covers_keys || !replay.allows(command, None))
 }
 
-fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
-    let aof = deployment.configs().find(|server| server.bool_equals(APPENDONLY, true))?.span(APPENDONLY)?;
-    let default = deployment.user(DEFAULT_USER).filter(|user| user.rules_valid)?;
-    let default_permissions = deployment.permissions(default);
-    let writer = deployment
-        .users
-        .iter()
-        .find(|user| can_write_more(deployment.permissions(user), default_permissions))?;
+fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
+    let aof =
+        set.servers().find(|server| server.config.bool_equals(APPENDONLY, true))?.config.span(APPENDONLY)?;
+    let default = set.user(DEFAULT_USER).filter(|user| user.rules_valid)?;
+    let default_permissions = default.permissions();
+    let writer = set.users.iter().find(|user| can_write_more(user.permissions(), default_permissions))?;
 
     let title = format!("a restart loses the transactions and scripts of `{}`", writer.name.value);
-    let diagnostic = Diagnostic::new(RULE, default.name.span, title)
+    let diagnostic = cx.finding(default.name.span, title)
         .related(aof, "the AOF is turned on here")
         .note("the server replays them with the permissions of the default user, and skips the commands that this user may not run");
     let diagnostic = if default_permissions.enabled {
@@ -63,7 +60,7 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
             .help_for_spec("write `users.default = { enabled = false, rules = \"~* &* +@all\" }`")
             .help_for_files("keep it off, but with all permissions: `user default off ~* &* +@all`")
     };
-    Some(diagnostic.owned_by(&deployment.name))
+    Some(diagnostic)
 }
 
 #[cfg(test)]

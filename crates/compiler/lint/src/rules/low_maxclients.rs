@@ -1,58 +1,59 @@
 //! Detects a `maxclients` that replicas, sentinels and cluster bus links use up on their own.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
+use cachewright_diagnostic::Span;
+use cachewright_model::{Fleet, Server, ServerSet, Topology};
 use cachewright_servers::names::MAXCLIENTS;
 
 use crate::nodes::{describe_nodes, group_by_span, replica_sets, sentinel_set};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("low-maxclients", group: Operations, level: Error, enabled: ByDefault, needs: Replicas);
+checks!(Servers(check));
 
 /// Connections of a sentinel to a server: one for commands and one for Pub/Sub (`sentinelReconnectInstance` in
 /// sentinel.c).
 const CONNECTIONS_PER_SENTINEL: usize = 2;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| deployment.all_nodes_resolved) {
-        let Some((peers, description)) = peer_connections(model, deployment) else { continue };
-        for (span, nodes) in group_by_span(deployment, |server| violation_span(server, peers)) {
-            let clients = nodes[0].number(MAXCLIENTS).unwrap_or_default();
-            let title = format!(
-                "no client can connect to {}: `{MAXCLIENTS}` is {clients}, and {description} use {peers}",
-                describe_nodes(&nodes)
-            );
-            diagnostics.push(
-                Diagnostic::new(RULE, span, title)
-                    .help(format!("write the number of clients you need plus {peers}"))
-                    .note("further connections are refused: \"ERR max number of clients reached\"")
-                    .owned_by(&deployment.name),
-            );
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if !set.all_nodes_resolved {
+        return;
+    }
+    let Some((peers, description)) = peer_connections(cx.fleet, set) else { return };
+    for (span, nodes) in group_by_span(set, |server| violation_span(server, peers)) {
+        let clients = nodes[0].config.number(MAXCLIENTS).unwrap_or_default();
+        let title = format!(
+            "no client can connect to {}: `{MAXCLIENTS}` is {clients}, and {description} use {peers}",
+            describe_nodes(&nodes)
+        );
+        cx.report(
+            cx.finding(span, title)
+                .help(format!("write the number of clients you need plus {peers}"))
+                .note("further connections are refused: \"ERR max number of clients reached\""),
+        );
     }
 }
 
 /// The span to report if `peers` connections use up the server's `maxclients`.
-fn violation_span(server: &EffectiveConfig<'_>, peers: u64) -> Option<Span> {
-    if server.number(MAXCLIENTS)? > i128::from(peers) {
+fn violation_span(server: &Server<'_>, peers: u64) -> Option<Span> {
+    if server.config.number(MAXCLIENTS)? > i128::from(peers) {
         return None;
     }
-    Some(server.span(MAXCLIENTS).unwrap_or(server.deployment.name.span))
+    Some(server.config.span(MAXCLIENTS).unwrap_or(server.set.name.span))
 }
 
 /// The number of connections from other servers, and a description of those servers.
-fn peer_connections(model: &Model, deployment: &Deployment) -> Option<(u64, &'static str)> {
-    let replicas = replica_sets(deployment).iter().map(|group| group.len().saturating_sub(1)).max()?;
-    let (others, description) = match &deployment.topology {
+fn peer_connections(fleet: &Fleet<'_>, set: &ServerSet) -> Option<(u64, &'static str)> {
+    let replicas = replica_sets(set).iter().map(|group| group.len().saturating_sub(1)).max()?;
+    let (others, description) = match &set.topology {
         Topology::Sentinel { monitor, .. } => (
-            CONNECTIONS_PER_SENTINEL * sentinel_set(model, &monitor.sentinel_set.value)?.nodes.len(),
+            CONNECTIONS_PER_SENTINEL * sentinel_set(fleet, &monitor.sentinel_set.value)?.nodes.len(),
             "replicas and sentinels",
         ),
         Topology::Cluster { .. } => (0, "the cluster's own nodes"),
         Topology::Replicated { .. } => (0, "its replicas"),
         Topology::Standalone => return None,
     };
-    let peers = (replicas + others) as u64 + deployment.cluster_bus_connections();
+    let peers = (replicas + others) as u64 + set.cluster_bus_connections();
     (peers > 0).then_some((peers, description))
 }
 

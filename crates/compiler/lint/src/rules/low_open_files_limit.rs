@@ -1,27 +1,27 @@
 //! Detects kernel limits on open files below what a host's servers need for their connections.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, HostId, Model, ReadConfig, Service};
+use crate::nodes::memcached_on_machine;
+use cachewright_diagnostic::{Diagnostic, Span};
+use cachewright_model::{Fleet, HostId, Server, Service};
 use cachewright_servers::names::{CONN_LIMIT, MAXCLIENTS};
 
-use crate::memcached::MemcachedServer;
 use crate::nodes::{ServersByMachine, kernel_setting};
-use crate::rule;
-use crate::runtime::{HostedServer, Program};
+use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("low-open-files-limit", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts | Runtime);
+checks!(Fleet(check));
 
 /// The sysctls that limit open files per process and system-wide.
 const PROCESS_LIMIT: &str = "fs.nr_open";
 const SYSTEM_LIMIT: &str = "fs.file-max";
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
-    let machines = ServersByMachine::new(model);
-    for host in (0..model.hosts.len()).map(HostId) {
-        diagnostics.extend(
-            check_process_limit(model, &machines, host)
-                .or_else(|| check_system_limit(model, &machines, host)),
+fn check(cx: &Context<'_>) {
+    cx.report_all(HostedServer::new(cx.fleet).as_ref().and_then(|server| check_runtime(cx, server)));
+    let machines = ServersByMachine::new(cx.fleet);
+    for host in (0..cx.fleet.hosts.len()).map(HostId) {
+        cx.report_all(
+            check_process_limit(cx, &machines, host).or_else(|| check_system_limit(cx, &machines, host)),
         );
     }
 }
@@ -37,47 +37,52 @@ struct DescriptorDemand {
 }
 
 fn descriptor_demands(
-    model: &Model,
+    fleet: &Fleet<'_>,
     machines: &ServersByMachine<'_>,
     host: HostId,
 ) -> impl Iterator<Item = DescriptorDemand> {
     let redis = machines.on_host(host).iter().filter_map(redis_demand);
-    redis.chain(MemcachedServer::on_machine(model, host).filter_map(memcached_demand))
+    redis.chain(memcached_on_machine(fleet, host).filter_map(memcached_demand))
 }
 
-fn redis_demand(server: &EffectiveConfig<'_>) -> Option<DescriptorDemand> {
-    let besides_clients = Service::RESERVED_FDS + server.deployment.cluster_bus_connections();
+fn redis_demand(server: &Server<'_>) -> Option<DescriptorDemand> {
+    let besides_clients = Service::RESERVED_FDS + server.set.cluster_bus_connections();
     Some(DescriptorDemand {
-        descriptor_count: server.number(MAXCLIENTS)? + i128::from(besides_clients),
-        subject: server.deployment.to_string(),
+        descriptor_count: server.config.number(MAXCLIENTS)? + i128::from(besides_clients),
+        subject: server.set.to_string(),
         option: MAXCLIENTS,
-        span: server.span(MAXCLIENTS),
+        span: server.config.span(MAXCLIENTS),
     })
 }
 
-fn memcached_demand(server: MemcachedServer<'_>) -> Option<DescriptorDemand> {
+fn memcached_demand(server: Server<'_>) -> Option<DescriptorDemand> {
     Some(DescriptorDemand {
         descriptor_count: server.effective_number(CONN_LIMIT)?.into(),
-        subject: format!("`{}`", server.deployment_name()),
+        subject: format!("`{}`", server.set.name.as_str()),
         option: CONN_LIMIT,
-        span: server.option(CONN_LIMIT).map(|setting| server.span(setting)),
+        span: server.option(CONN_LIMIT).map(|setting| server.span_of(setting)),
     })
 }
 
 /// Reports a server that needs more file descriptors than `fs.nr_open` allows per process.
-fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let declared = kernel_setting(model, host, PROCESS_LIMIT)?;
+fn check_process_limit(
+    cx: &Context<'_>,
+    machines: &ServersByMachine<'_>,
+    host: HostId,
+) -> Option<Diagnostic> {
+    let declared = kernel_setting(cx.fleet, host, PROCESS_LIMIT)?;
     let allowed: i128 = declared.value.trim().parse().ok()?;
     let DescriptorDemand { descriptor_count: needed, subject, option, span } =
-        descriptor_demands(model, machines, host).max()?;
+        descriptor_demands(cx.fleet, machines, host).max()?;
     if allowed >= needed {
         return None;
     }
     let title = format!(
         "{subject} needs {needed} open files, but `{}` only allows {allowed} per process (`{PROCESS_LIMIT}`)",
-        model.host(host).name.value
+        cx.fleet.host(host).name.value
     );
-    let diagnostic = Diagnostic::new(RULE, declared.span, title)
+    let diagnostic = cx
+        .finding(declared.span, title)
         .help(format!(
             "raise `{PROCESS_LIMIT}` to {needed} or more on the host and here, or lower `{option}`"
         ))
@@ -89,30 +94,29 @@ fn check_process_limit(model: &Model, machines: &ServersByMachine<'_>, host: Hos
 }
 
 /// Reports a host whose servers together need more file descriptors than `fs.file-max` allows.
-fn check_system_limit(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let declared = kernel_setting(model, host, SYSTEM_LIMIT)?;
+fn check_system_limit(cx: &Context<'_>, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
+    let declared = kernel_setting(cx.fleet, host, SYSTEM_LIMIT)?;
     let allowed: i128 = declared.value.trim().parse().ok()?;
-    let needed: i128 = descriptor_demands(model, machines, host).map(|demand| demand.descriptor_count).sum();
+    let needed: i128 =
+        descriptor_demands(cx.fleet, machines, host).map(|demand| demand.descriptor_count).sum();
     if allowed >= needed {
         return None;
     }
     let title = format!(
         "the servers of `{}` may need {needed} open files in total, but it only allows {allowed} (`{SYSTEM_LIMIT}`)",
-        model.host(host).name.value
+        cx.fleet.host(host).name.value
     );
-    Some(Diagnostic::new(RULE, declared.span, title)
+    Some(cx.finding(declared.span, title)
             .help(format!("raise `{SYSTEM_LIMIT}` above {needed} on the host and here, or lower `{MAXCLIENTS}` or `{CONN_LIMIT}`"))
             .note("when none are left, servers can neither accept clients nor save their data"))
 }
 
 /// Reports an existing server whose container or systemd unit has too low a limit.
-fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_runtime(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let limit = server.runtime.open_files_limit?;
-    let (option, needed) = match server.program {
-        Program::Memcached(memcached) => (CONN_LIMIT, memcached.effective_number(CONN_LIMIT)?.into()),
-        Program::Redis(config) | Program::Sentinel(config) => {
-            (MAXCLIENTS, config.number(MAXCLIENTS)? + i128::from(Service::RESERVED_FDS))
-        }
+    let (option, needed) = match server.directives() {
+        None => (CONN_LIMIT, server.effective_number(CONN_LIMIT)?.into()),
+        Some(config) => (MAXCLIENTS, config.number(MAXCLIENTS)? + i128::from(Service::RESERVED_FDS)),
     };
     if needed <= i128::from(limit.value) {
         return None;
@@ -120,8 +124,7 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     // Only a number of connections that the user has set is reported, and not the default.
     let requested = server.written_at(option)?;
     Some(
-        Diagnostic::new(
-            RULE,
+        cx.finding(
             limit.span,
             format!("{server} needs {needed} open files, but its limit is {}", limit.value),
         )

@@ -5,11 +5,11 @@
 //! deployments that do not declare `survives`. For those that do, it only reports what `does-not-survive` does not see:
 //! a cluster of pods, and sentinels that fail without any server.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
+use cachewright_diagnostic::{Diagnostic, Fact, Span};
 use cachewright_model::access::{Reachability, address_reachability};
 use cachewright_model::failover::{MIN_PRIMARIES, can_be_primary};
 use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, Model, Topology};
+use cachewright_model::{Fleet, ServerSet, Topology};
 
 use crate::failover::{
     ConfiguredSet, Failover, FailureDomain, FaultTolerance, MIN_SENTINELS, ObstacleKind,
@@ -17,34 +17,36 @@ use crate::failover::{
     sentinel_hosts_span,
 };
 use crate::nodes::sentinel_set;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| is_placement_known(model, deployment)) {
-        diagnostics.extend(check_deployment(model, deployment));
+fn check(cx: &Context<'_>, deployment: &ServerSet) {
+    if !is_placement_known(cx.fleet, deployment) {
+        return;
     }
+    cx.report_all(check_deployment(cx, deployment));
 }
 
 /// Whether the input shows which machine each node runs on.
-fn is_placement_known(model: &Model, deployment: &Deployment) -> bool {
-    if model.knowledge.known.has(Fact::Hosts) {
+fn is_placement_known(fleet: &Fleet<'_>, deployment: &ServerSet) -> bool {
+    if fleet.knowledge.known.has(Fact::Hosts) {
         return deployment.all_nodes_resolved;
     }
     // Without declared hosts, the addresses have to show the machines. Some servers may then be missing from the input:
     // only the sentinels have to be complete.
-    deployment.nodes.len() > 1 && deployment.nodes.iter().all(|node| model.is_host_known(node))
+    deployment.nodes.len() > 1 && deployment.nodes.iter().all(|node| fleet.is_host_known(node))
 }
 
 /// Reports the first host or zone whose failure leaves no majority. Hosts come first, because they are more specific.
-fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_deployment(cx: &Context<'_>, deployment: &ServerSet) -> Option<Diagnostic> {
     let tolerance = fault_tolerance(deployment);
     if tolerance == FaultTolerance::Nothing {
         return None;
     }
-    if deployment.in_cluster() && deployment.platform().has_pods() {
-        return check_scheduled_cluster(deployment);
+    if deployment.in_cluster() && deployment.platform.has_pods() {
+        return check_scheduled_cluster(cx, deployment);
     }
     let mut kinds = vec![Survives::Host];
     // A deployment that declares `survives` has already said whether zones matter.
@@ -52,31 +54,33 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         kinds.push(Survives::Zone);
     }
     kinds.into_iter().find_map(|kind| {
-        let diagnostic = check_domains(model, deployment, kind, tolerance)?;
+        let diagnostic = check_domains(cx, deployment, kind, tolerance)?;
         Some(suggest_lower_survives(diagnostic, kind))
     })
 }
 
 /// Simulates the failure of each host or each zone, depending on `kind`, and reports the first that leaves no majority.
 fn check_domains(
-    model: &Model,
-    deployment: &Deployment,
+    cx: &Context<'_>,
+    deployment: &ServerSet,
     kind: Survives,
     tolerance: FaultTolerance,
 ) -> Option<Diagnostic> {
-    let domains = failure_domains(model, deployment, kind);
+    let domains = failure_domains(cx.fleet, deployment, kind);
     match &deployment.topology {
         Topology::Sentinel { monitor, .. } => {
-            let sentinels = sentinel_set(model, &monitor.sentinel_set)?;
-            domains.iter().find_map(|domain| check_sentinels(deployment, sentinels, domain, kind, tolerance))
+            let sentinels = sentinel_set(cx.fleet, &monitor.sentinel_set)?;
+            domains
+                .iter()
+                .find_map(|domain| check_sentinels(cx, deployment, sentinels, domain, kind, tolerance))
         }
         // Clusters that declare `survives` are left to the rule `does-not-survive`.
         Topology::Cluster { .. } if tolerance == FaultTolerance::Undeclared => {
-            let set = ConfiguredSet::new(model, deployment);
+            let set = ConfiguredSet::new(cx.fleet, deployment);
             let groups = ReplicationGroupsByHost::new(deployment);
             domains.iter().find_map(|domain| {
-                check_single_machine(model, deployment, domain, kind)
-                    .or_else(|| check_primaries(deployment, &set, &groups, domain, kind, domains.len()))
+                check_single_machine(cx, deployment, domain, kind)
+                    .or_else(|| check_primaries(cx, deployment, &set, &groups, domain, kind, domains.len()))
             })
         }
         _ => None,
@@ -85,25 +89,26 @@ fn check_domains(
 
 /// Reports a cluster of pods that declares `survives`. The manifests keep the pods of a shard apart, but the scheduler
 /// does not know which pods are primaries, and each rollout changes that.
-fn check_scheduled_cluster(deployment: &Deployment) -> Option<Diagnostic> {
-    let survives = deployment.spec.survives?;
+fn check_scheduled_cluster(cx: &Context<'_>, deployment: &ServerSet) -> Option<Diagnostic> {
+    let survives = deployment.intent.survives?;
     let name = &deployment.name.value;
     let kind = survives.value.name();
-    let platform = deployment.platform().title();
+    let platform = deployment.platform.title();
     let title = format!(
         "on {platform}, most primaries of `{name}` can end up in one {kind}, whose failure stops the cluster"
     );
-    let diagnostic = Diagnostic::new(RULE, survives.span, title)
+    let diagnostic = cx.finding(survives.span, title)
         .help("run `analyze` after each rollout and drain: it reports when this happens, and the failover that spreads the primaries again")
         .help("then allow this rule in `[lints]`; or use `topology = \"sentinel\"`, which meets `survives` without manual steps")
         .note(format!("each shard still has its data in another {kind}, where `failover` can promote it"));
-    Some(diagnostic.owned_by(name))
+    Some(diagnostic)
 }
 
 /// Reports a domain whose failure leaves less than a majority of the sentinels in `set`.
 fn check_sentinels(
-    deployment: &Deployment,
-    set: &Deployment,
+    cx: &Context<'_>,
+    deployment: &ServerSet,
+    set: &ServerSet,
     domain: &FailureDomain<'_>,
     kind: Survives,
     tolerance: FaultTolerance,
@@ -140,41 +145,44 @@ fn check_sentinels(
         // Either no node is left to promote, or `does-not-survive` checks the deployment.
         Some(_) => return None,
     };
-    let diagnostic = Diagnostic::new(RULE, sentinel_hosts_span(set), title)
+    let diagnostic = cx
+        .finding(sentinel_hosts_span(set), title)
         .help(format!("spread them over three {}s, so that no failure takes down half of them", kind.name()))
         .note(format!("a failover needs {} of {total} votes; {note}", majority(total)));
-    Some(diagnostic.owned_by(name))
+    Some(diagnostic)
 }
 
 /// Reports a cluster on a single machine, unless its loopback address marks it as a development or test setup.
 fn check_single_machine(
-    model: &Model,
-    deployment: &Deployment,
+    cx: &Context<'_>,
+    deployment: &ServerSet,
     domain: &FailureDomain<'_>,
     kind: Survives,
 ) -> Option<Diagnostic> {
     let host = deployment.nodes.first()?.host;
     let is_single_machine =
         kind == Survives::Host && deployment.nodes.iter().all(|node| domain.contains(node));
-    if !is_single_machine || address_reachability(model.machine_address(host)) == Reachability::Host {
+    if !is_single_machine || address_reachability(cx.fleet.machine_address(host)) == Reachability::Host {
         return None;
     }
     let name = &deployment.name.value;
-    let host = &model.host(host).name.value;
+    let host = &cx.fleet.host(host).name.value;
     let title = format!("the whole cluster `{name}` is on `{host}` and fails with it");
-    let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)
+    let diagnostic = cx
+        .finding(hosts_span(deployment), title)
         .help("list three or more hosts, so that no failure takes down half of the primaries");
-    Some(diagnostic.owned_by(name))
+    Some(diagnostic)
 }
 
-fn hosts_span(deployment: &Deployment) -> Span {
-    deployment.spec.hosts.as_ref().map_or(deployment.name.span, |hosts| hosts.span)
+fn hosts_span(deployment: &ServerSet) -> Span {
+    deployment.listed_hosts.map_or(deployment.name.span, |hosts| hosts.span)
 }
 
 /// Reports a domain with so many cluster primaries that the others cannot elect a replacement. `places` is the
 /// number of domains of this kind.
 fn check_primaries(
-    deployment: &Deployment,
+    cx: &Context<'_>,
+    deployment: &ServerSet,
     set: &ConfiguredSet<'_>,
     groups: &ReplicationGroupsByHost,
     domain: &FailureDomain<'_>,
@@ -207,10 +215,11 @@ fn check_primaries(
         domain.describe_failure(),
         total - available
     );
-    let diagnostic = Diagnostic::new(RULE, hosts_span(deployment), title)
+    let diagnostic = cx
+        .finding(hosts_span(deployment), title)
         .help(help_to_spread_primaries(total, places, kind))
         .note(format!("a replica needs the votes of {needed} of {total} primaries"));
-    Some(diagnostic.owned_by(name))
+    Some(diagnostic)
 }
 
 fn suggest_lower_survives(diagnostic: Diagnostic, kind: Survives) -> Diagnostic {

@@ -1,15 +1,16 @@
 //! Detects a `maxmemory` below what an empty server and its replication backlog use, so that every write fails.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Span};
 use cachewright_model::sizing::footprint::shards;
-use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig};
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{MAXMEMORY, REPL_BACKLOG_SIZE};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::nodes::is_cluster_enabled;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("maxmemory-too-small", group: Memory, level: Error, enabled: ByDefault, needs: Settings | Roles);
+checks!(Servers(check));
 
 /// A lower bound for the memory of an empty server: 787 kB on Redis 8.0.6, more on all other measured versions.
 const BASELINE_BYTES: u64 = 700 << 10;
@@ -20,25 +21,23 @@ const CLUSTER_BASELINE_BYTES: u64 = 1400 << 10;
 /// A limit of up to this many bytes most likely lacks its unit.
 const MAX_UNITLESS_LIMIT: u64 = 1024;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        // A shortcut: if the limit is enough even with a backlog, there is no need to find out which nodes have
-        // replicas.
-        let assume_replicas = true;
-        if deployment.configs().all(|server| shortfall(&server, assume_replicas).is_none()) {
-            continue;
-        }
-        let mut reported: Vec<Span> = Vec::new();
-        for shard in shards(deployment) {
-            for server in shard.iter().map(|node| deployment.config_for(node)) {
-                let span = server.setting_or_node_span(MAXMEMORY);
-                if reported.contains(&span) {
-                    continue;
-                }
-                if let Some(diagnostic) = shortfall_diagnostic(deployment, &server, shard.len() > 1) {
-                    reported.push(span);
-                    diagnostics.push(diagnostic);
-                }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    // A shortcut: if the limit is enough even with a backlog, there is no need to find out which nodes have
+    // replicas.
+    let assume_replicas = true;
+    if set.servers().all(|server| shortfall(&server, assume_replicas).is_none()) {
+        return;
+    }
+    let mut reported: Vec<Span> = Vec::new();
+    for shard in shards(set) {
+        for server in shard.iter().map(|node| set.server(node)) {
+            let span = server.setting_or_node_span(MAXMEMORY);
+            if reported.contains(&span) {
+                continue;
+            }
+            if let Some(diagnostic) = shortfall_diagnostic(cx, set, &server, shard.len() > 1) {
+                reported.push(span);
+                cx.report(diagnostic);
             }
         }
     }
@@ -52,22 +51,22 @@ struct MemoryShortfall {
     backlog: u64,
 }
 
-fn shortfall(server: &EffectiveConfig<'_>, has_replicas: bool) -> Option<MemoryShortfall> {
-    let limit = server.bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?;
-    let baseline =
-        if is_cluster_enabled(server.deployment) { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
-    let backlog = if has_replicas { server.bytes(REPL_BACKLOG_SIZE).unwrap_or(0) } else { 0 };
+fn shortfall(server: &Server<'_>, has_replicas: bool) -> Option<MemoryShortfall> {
+    let limit = server.config.bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?;
+    let baseline = if is_cluster_enabled(server.set) { CLUSTER_BASELINE_BYTES } else { BASELINE_BYTES };
+    let backlog = if has_replicas { server.config.bytes(REPL_BACKLOG_SIZE).unwrap_or(0) } else { 0 };
     (limit < baseline.saturating_add(backlog)).then_some(MemoryShortfall { limit, baseline, backlog })
 }
 
 fn shortfall_diagnostic(
-    deployment: &Deployment,
-    server: &EffectiveConfig<'_>,
+    cx: &Context<'_>,
+    set: &ServerSet,
+    server: &Server<'_>,
     has_replicas: bool,
 ) -> Option<Diagnostic> {
     let MemoryShortfall { limit, baseline, backlog } = shortfall(server, has_replicas)?;
     let needed = baseline.saturating_add(backlog);
-    let name = &deployment.name.value;
+    let name = &set.name.value;
     let span = server.setting_or_node_span(MAXMEMORY);
     let reason = if limit < baseline {
         "an empty server uses more".to_owned()
@@ -78,9 +77,9 @@ fn shortfall_diagnostic(
         )
     };
     let title = format!("`maxmemory` of `{name}` is {}, but {reason}", format_size(limit));
-    let mut diagnostic = Diagnostic::new(RULE, span, title);
+    let mut diagnostic = cx.finding(span, title);
     if limit >= baseline
-        && let Some(backlog_span) = server.span(REPL_BACKLOG_SIZE)
+        && let Some(backlog_span) = server.config.span(REPL_BACKLOG_SIZE)
     {
         diagnostic = diagnostic.related(backlog_span, "the backlog");
     }
@@ -91,11 +90,7 @@ fn shortfall_diagnostic(
         _ => diagnostic
             .help(format!("write more than the {} that an empty server uses", format_size_rounded(needed))),
     };
-    Some(
-        diagnostic
-            .note("every write fails with \"OOM command not allowed when used memory > 'maxmemory'\"")
-            .owned_by(name),
-    )
+    Some(diagnostic.note("every write fails with \"OOM command not allowed when used memory > 'maxmemory'\""))
 }
 
 /// A size with its unit, or in bytes if it is below 1 kB.

@@ -1,45 +1,44 @@
 //! Detects a memcached that listens on all interfaces without authentication.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_model::Server;
 use cachewright_model::access::Reachability;
 use cachewright_servers::names::LISTEN;
 
-use crate::memcached::MemcachedServer;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("memcached-on-all-interfaces", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings & HostNetwork, tag: Review);
+checks!(Memcached(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for server in MemcachedServer::all(model).filter(|server| server.requires_authentication() == Some(false))
-    {
-        // `public-plaintext` reports a public address.
-        if !server.listens_on_all_interfaces() || server.reachability(model) == Some(Reachability::Internet) {
-            continue;
-        }
-        let host = model.host(server.node.host);
-        let title = format!(
-            "`{}` needs no login and listens on every network of its hosts",
-            server.deployment_name()
-        );
-        let span = server.option(LISTEN).map_or(server.node.span, |listen| server.span(listen));
-        let (label, help) = match host.ip() {
-            Some(_) => (
-                "without `listen`, it only listens on this address and on loopback",
-                "remove `listen`, or list the addresses you need",
-            ),
-            None => (
-                "a name does not say which address to listen on",
-                "set `listen` to the IP address that its clients connect to",
-            ),
-        };
-        let diagnostic = Diagnostic::new(RULE, span, title)
-            .related(host.address.span, label)
-            .help_for_spec(help)
-            .help_for_files("list the addresses that its clients connect to with `-l`")
-            .owned_by(server.deployment_name());
-        diagnostics.push(super::open_memcached::hides(diagnostic, server.deployment.name.span));
+fn check(cx: &Context<'_>, server: Server<'_>) {
+    if server.requires_authentication() != Some(false) {
+        return;
     }
+    // `public-plaintext` reports a public address.
+    if !server.listens_on_all_interfaces()
+        || server.memcached_reachability(cx.fleet.host(server.host())) == Some(Reachability::Internet)
+    {
+        return;
+    }
+    let host = cx.fleet.host(server.node.host);
+    let title =
+        format!("`{}` needs no login and listens on every network of its hosts", server.set.name.as_str());
+    let span = server.option(LISTEN).map_or(server.node.span, |listen| server.span_of(listen));
+    let (label, help) = match host.ip() {
+        Some(_) => (
+            "without `listen`, it only listens on this address and on loopback",
+            "remove `listen`, or list the addresses you need",
+        ),
+        None => (
+            "a name does not say which address to listen on",
+            "set `listen` to the IP address that its clients connect to",
+        ),
+    };
+    let diagnostic = cx
+        .finding(span, title)
+        .related(host.address.span, label)
+        .help_for_spec(help)
+        .help_for_files("list the addresses that its clients connect to with `-l`");
+    cx.report(super::open_memcached::hides(diagnostic, server.set.name.span));
 }
 
 #[cfg(test)]

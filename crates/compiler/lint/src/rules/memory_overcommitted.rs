@@ -4,23 +4,27 @@
 //! `maxmemory`. [`check_runtime`] covers an existing server with its container or systemd unit. The `pub(super)`
 //! functions are shared with other rules about memory, such as `peak-above-memory`, which adds the overhead.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Rule, quoted_list};
+use cachewright_diagnostic::{Diagnostic, quoted_list};
 use cachewright_model::Model;
 use cachewright_model::runtime::Runtime;
 use cachewright_model::sizing::footprint::{Footprint, MemoryUse, PROCESS_BYTES, footprints};
 use cachewright_servers::names::{MAXMEMORY, MEMORY_LIMIT};
 use cachewright_servers::value::format_size_rounded;
 
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("memory-overcommitted", group: Memory, level: Error, enabled: ByDefault, needs: Hosts | Runtime, tag: Contradiction);
+checks!(Spec(check_hosts), Hosted(check_hosted));
 
 /// Keeps the message short; the table in its note lists every limit.
 const MAX_RELATED_SPANS: usize = 3;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
+fn check_hosted(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_runtime(cx, server));
+}
+
+fn check_hosts(cx: &Context<'_>, model: &Model) {
     let exceeded = footprints(model).into_iter().filter(is_overcommitted).collect();
     for (footprint, others) in group_identical_machines(exceeded) {
         let host = &model.host(footprint.host).name.value;
@@ -31,7 +35,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             format_size_rounded(available),
             format_size_rounded(needed)
         );
-        let mut diagnostic = machine_diagnostic(model, RULE, &footprint, &others, title);
+        let mut diagnostic = machine_diagnostic(model, cx, &footprint, &others, title);
         let limits = footprint.items.iter().filter(|item| item.kind.is_declared());
         for (item, span) in limits.filter_map(|item| Some((item, item.span?))).take(MAX_RELATED_SPANS) {
             let each = if item.count == 1 { String::new() } else { format!(" each, {} of them", item.count) };
@@ -40,7 +44,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 format!("`{}` may take {}{each}", item.owner, format_size_rounded(item.bytes_per_server)),
             );
         }
-        diagnostics.push(
+        cx.report(
             diagnostic
                 .help(format!(
                     "lower these limits by {} in total, or {}",
@@ -85,12 +89,12 @@ pub(super) fn group_identical_machines(
 /// Builds a diagnostic at a machine's declared `memory`, with a note that lists `others`, which have the same problem.
 pub(super) fn machine_diagnostic(
     model: &Model,
-    rule: &'static Rule,
+    cx: &Context<'_>,
     footprint: &Footprint<'_>,
     others: &[Footprint<'_>],
     title: String,
 ) -> Diagnostic {
-    let mut diagnostic = Diagnostic::new(rule, footprint.host_memory.span, title);
+    let mut diagnostic = cx.finding(footprint.host_memory.span, title);
     let names: Vec<&str> = others.iter().map(|other| model.host(other.host).name.value.as_str()).collect();
     if !names.is_empty() {
         diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&names)));
@@ -101,17 +105,17 @@ pub(super) fn machine_diagnostic(
     }
 }
 
-fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_runtime(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     if server.max_memory()?.value <= server.runtime.memory_limit?.value {
         return None;
     }
-    limit_diagnostic(RULE, server, "but it is killed at its memory limit of")
+    limit_diagnostic(cx, server, "but it is killed at its memory limit of")
 }
 
 /// A finding that compares a server's own memory limit with that of its container or unit. `relation` joins the two
 /// sizes in the title.
 pub(super) fn limit_diagnostic(
-    rule: &'static Rule,
+    cx: &Context<'_>,
     server: &HostedServer<'_>,
     relation: &str,
 ) -> Option<Diagnostic> {
@@ -119,10 +123,10 @@ pub(super) fn limit_diagnostic(
     let max_memory = server.max_memory()?;
     let allowed = format_size_rounded(limit.value);
     let data = format_size_rounded(max_memory.value);
-    let diagnostic =
-        Diagnostic::new(rule, max_memory.span, format!("{server} may store {data}, {relation} {allowed}"))
-            .related(limit.span, "the limit for the whole process")
-            .help("raise the limit");
+    let diagnostic = cx
+        .finding(max_memory.span, format!("{server} may store {data}, {relation} {allowed}"))
+        .related(limit.span, "the limit for the whole process")
+        .help("raise the limit");
     Some(suggest_max_memory(diagnostic, "or, if its data fits", server, limit.value))
 }
 
@@ -137,7 +141,7 @@ pub(super) fn suggest_max_memory(
     let megabytes = ((limit.saturating_sub(PROCESS_BYTES) >> 20) * 3 / 4).max(2);
     let diagnostic = note_default_limit(diagnostic, server.runtime);
     // Only memcached has no config. Its limit is a number of megabytes.
-    match server.config() {
+    match server.directives() {
         Some(_) => diagnostic.suggest(help, MAXMEMORY, format!("{megabytes}mb")),
         None => diagnostic.suggest(help, MEMORY_LIMIT, i128::from(megabytes)),
     }

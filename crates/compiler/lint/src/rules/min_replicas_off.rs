@@ -1,37 +1,35 @@
 //! Detects a `min-replicas-to-write` that `min-replicas-max-lag = 0` disables.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Deployment, Model};
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::ServerSet;
 use cachewright_servers::names::{MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("min-replicas-off", group: Topology, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        diagnostics.extend(check_deployment(deployment));
-    }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    cx.report_all(check_deployment(cx, set));
 }
 
-fn check_deployment(servers: &Deployment) -> Option<Diagnostic> {
-    let server = servers.configs().find(|server| {
+fn check_deployment(cx: &Context<'_>, servers: &ServerSet) -> Option<Diagnostic> {
+    let server = servers.servers().find(|server| {
         let requires_replicas =
-            server.configured_integer(MIN_REPLICAS_TO_WRITE).is_some_and(|count| count > 0);
-        requires_replicas && server.configured_integer(MIN_REPLICAS_MAX_LAG) == Some(0)
+            server.config.configured_integer(MIN_REPLICAS_TO_WRITE).is_some_and(|count| count > 0);
+        requires_replicas && server.config.configured_integer(MIN_REPLICAS_MAX_LAG) == Some(0)
     })?;
     let title =
         format!("`{MIN_REPLICAS_TO_WRITE}` of {servers} has no effect: `{MIN_REPLICAS_MAX_LAG}` is 0");
     Some(
-        Diagnostic::new(RULE, server.setting_or_node_span(MIN_REPLICAS_MAX_LAG), title)
+        cx.finding(server.setting_or_node_span(MIN_REPLICAS_MAX_LAG), title)
             .related(server.setting_or_node_span(MIN_REPLICAS_TO_WRITE), "this has no effect")
             .suggest(
                 format!("remove `{MIN_REPLICAS_TO_WRITE}`, or use the default"),
                 MIN_REPLICAS_MAX_LAG,
                 10,
             )
-            .note("a lag of 0 disables the check: the primary accepts writes without any replica")
-            .owned_by(servers.owner()),
+            .note("a lag of 0 disables the check: the primary accepts writes without any replica"),
     )
 }
 

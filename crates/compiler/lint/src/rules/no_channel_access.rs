@@ -1,28 +1,30 @@
 //! Detects an ACL user who may run Pub/Sub commands but has no channel to use them on.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Deployment, Model, User};
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::{ServerSet, User};
 use cachewright_servers::text::acl::AclRule;
 
 use crate::access::{format_acl_rule, handwritten_users, has_invalid_users};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("no-channel-access", group: Acl, level: Warning, enabled: ByDefault, needs: Users & ChannelDefault);
+checks!(Servers(check));
 
 /// The commands that take a channel.
 const CHANNEL_COMMANDS: [&str; 5] = ["subscribe", "psubscribe", "ssubscribe", "publish", "spublish"];
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
-        if deployment.allows_all_channels_by_default() {
-            continue;
-        }
-        diagnostics.extend(handwritten_users(deployment).filter_map(|user| check_user(deployment, user)));
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if has_invalid_users(set) {
+        return;
     }
+    if set.allows_all_channels_by_default() {
+        return;
+    }
+    cx.report_all(handwritten_users(set).filter_map(|user| check_user(cx, user)));
 }
 
-fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let permissions = deployment.permissions(user);
+fn check_user(cx: &Context<'_>, user: &User) -> Option<Diagnostic> {
+    let permissions = user.permissions();
     let has_channels =
         permissions.all_selectors().any(|selector| selector.all_channels || !selector.channels.is_empty());
     // `overridden-acl-rule` reports channels that a later rule revokes.
@@ -44,10 +46,9 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let title =
         format!("`{name}` has `{rule_text}` but cannot use any channel: its rules have no `&` pattern");
     Some(
-        Diagnostic::new(RULE, granting.span, title)
+        cx.finding(granting.span, title)
             .help("add the channels it uses, such as `&orders:*`")
-            .note("since 7.0, a new user has no channels unless `acl-pubsub-default` is `allchannels`")
-            .owned_by(&deployment.name),
+            .note("since 7.0, a new user has no channels unless `acl-pubsub-default` is `allchannels`"),
     )
 }
 

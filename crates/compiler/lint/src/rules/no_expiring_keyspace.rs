@@ -1,13 +1,13 @@
 //! Detects a `volatile-*` eviction policy in a deployment where no keyspace has a TTL.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("no-expiring-keyspace", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for deployment in model.servers() {
         let keyspaces = || model.keyspaces_in(&deployment.name);
         if let Some(first) = keyspaces().next()
@@ -19,8 +19,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 policy.value, deployment.name.value
             );
             let help = "give a `ttl` to the keyspaces that may be lost, or write `noeviction`";
-            diagnostics.push(
-                Diagnostic::new(RULE, policy.span, title)
+            cx.report(
+                cx.finding(policy.span, title)
                     .related(first.name.span, "never expires")
                     .help(help)
                     .owned_by(&deployment.name),

@@ -1,18 +1,16 @@
 //! Detects servers with neither TCP keepalive nor an idle timeout, which keep dead connections forever.
 
-use cachewright_diagnostic::Diagnostics;
 use cachewright_model::access::{Reachability, node_reachability};
-use cachewright_model::{Model, ReadConfig};
 use cachewright_servers::names::{BIND, TCP_KEEPALIVE, TIMEOUT};
 
-use crate::rule;
 use crate::threshold::{Condition, Threshold};
+use crate::{Context, checks, rule};
 
 rule!("no-keepalive", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     Threshold {
-        rule: RULE,
         setting: TCP_KEEPALIVE,
         fails_if: Condition::Equals(0),
         title: |servers, _| format!("{servers} never closes the connections of clients that are gone"),
@@ -20,11 +18,11 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         suggested_value: 300.into(),
         note: Some("they stay open until the server restarts, and count towards `maxclients`"),
     }
-    .check_where(model, diagnostics, |server| {
+    .check_where(cx, |server| {
         // The kernel closes the connections of local clients.
-        let local_only = node_reachability(model, &server.deployment.shared_settings, server.node)
+        let local_only = node_reachability(cx.fleet.host(server.node.host), &server.node.config)
             == Some(Reachability::Host);
-        server.number(TIMEOUT) == Some(0) && !local_only && !server.deployment.has_invalid(&[BIND])
+        server.config.number(TIMEOUT) == Some(0) && !local_only && !server.set.is_unknown(&[BIND])
     });
 }
 

@@ -3,63 +3,61 @@
 //! The rule simulates the failure of each initial primary. If that failover works, it also simulates the next one, in
 //! which the old primary is a replica.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_diagnostic::{Diagnostic, quoted_list};
 use cachewright_model::failover::can_be_promoted;
-use cachewright_model::{Deployment, Model, Node, Topology};
+use cachewright_model::{Node, ServerSet, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
 use crate::failover::{ConfiguredSet, Failover, FaultTolerance, ObstacleKind, ObstacleRule, fault_tolerance};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Roles, tag: Disruptive);
+checks!(Servers(check));
 inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| matches!(kind, ObstacleKind::NeverPromoted) });
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let inputs = [REPLICA_PRIORITY, CLUSTER_REPLICA_NO_FAILOVER, "config", "profiles"];
-        let tolerance = fault_tolerance(deployment);
-        // One file may be the template of all replicas. Their number does not matter if none can be promoted.
-        let are_replicas_known = deployment.all_nodes_resolved
-            || deployment.nodes.first().is_some_and(|primary| model.peers.has_each_kind_of_replica(primary));
-        // With `survives = "nothing"`, the missing failover is intended.
-        if !are_replicas_known || tolerance == FaultTolerance::Nothing || deployment.has_invalid(&inputs) {
-            continue;
-        }
-        // Each simulation asks all other primaries, so a large cluster is only simulated if there is something to find.
-        if deployment.in_cluster() && deployment.nodes.iter().all(|node| can_be_promoted(deployment, node)) {
-            continue;
-        }
-        let set = ConfiguredSet::new(model, deployment);
-        let mut diagnostic = match &deployment.topology {
-            Topology::Standalone | Topology::Replicated { .. } => continue,
-            // The rule `does-not-survive` checks the first failover, but not the next one.
-            _ if tolerance == FaultTolerance::HostOrZone => None,
-            Topology::Sentinel { .. } => check_sentinel(deployment, &set),
-            Topology::Cluster { .. } => check_cluster(deployment, &set),
-        };
-        if diagnostic.is_none() && deployment.all_nodes_resolved {
-            diagnostic = check_after_failover(deployment, &set);
-        }
-        diagnostics.extend(diagnostic.map(suggest_survives_nothing));
+fn check(cx: &Context<'_>, deployment: &ServerSet) {
+    let inputs = [REPLICA_PRIORITY, CLUSTER_REPLICA_NO_FAILOVER];
+    let tolerance = fault_tolerance(deployment);
+    // One file may be the template of all replicas. Their number does not matter if none can be promoted.
+    let are_replicas_known = deployment.all_nodes_resolved
+        || deployment.nodes.first().is_some_and(|primary| cx.fleet.peers.has_each_kind_of_replica(primary));
+    // With `survives = "nothing"`, the missing failover is intended.
+    if !are_replicas_known || tolerance == FaultTolerance::Nothing || deployment.is_unknown(&inputs) {
+        return;
     }
+    // Each simulation asks all other primaries, so a large cluster is only simulated if there is something to find.
+    if deployment.in_cluster() && deployment.nodes.iter().all(|node| can_be_promoted(deployment, node)) {
+        return;
+    }
+    let set = ConfiguredSet::new(cx.fleet, deployment);
+    let mut diagnostic = match &deployment.topology {
+        Topology::Standalone | Topology::Replicated { .. } => return,
+        // The rule `does-not-survive` checks the first failover, but not the next one.
+        _ if tolerance == FaultTolerance::HostOrZone => None,
+        Topology::Sentinel { .. } => check_sentinel(cx, deployment, &set),
+        Topology::Cluster { .. } => check_cluster(cx, deployment, &set),
+    };
+    if diagnostic.is_none() && deployment.all_nodes_resolved {
+        diagnostic = check_after_failover(cx, deployment, &set);
+    }
+    cx.report_all(diagnostic.map(suggest_survives_nothing));
 }
 
 /// If `failover` fails because a setting keeps every replica from being promoted, the first of those replicas.
-fn never_promoted<'m>(deployment: &'m Deployment, failover: &Failover) -> Option<&'m Node> {
+fn never_promoted<'m>(deployment: &'m ServerSet, failover: &Failover) -> Option<&'m Node> {
     let obstacle = failover.takeover.as_ref().err()?.obstacle()?;
     if obstacle.kind == ObstacleKind::NeverPromoted { deployment.nodes.get(obstacle.node) } else { None }
 }
 
-fn check_sentinel(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Option<Diagnostic> {
+fn check_sentinel(cx: &Context<'_>, deployment: &ServerSet, set: &ConfiguredSet<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     if deployment.nodes.len() == 1 {
-        let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
+        let span = deployment.topology_span.unwrap_or(deployment.name.span);
         let title = format!("`{name}` has no replica that its sentinels could promote");
         return Some(
-            Diagnostic::new(RULE, span, title)
+            cx.finding(span, title)
                 .help_for_files("start another server with `replicaof`")
-                .help_for_spec("add `replicas = [ … ]` on other hosts")
-                .owned_by(name),
+                .help_for_spec("add `replicas = [ … ]` on other hosts"),
         );
     }
     let first = never_promoted(deployment, &set.failover(set.primaries().next()?))?;
@@ -72,14 +70,13 @@ fn check_sentinel(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Option<Di
         format!("no replica of `{name}` is ever promoted: their `replica-priority` is 0")
     };
     Some(
-        Diagnostic::new(RULE, deployment.config_for(first).setting_or_node_span(REPLICA_PRIORITY), title)
+        cx.finding(first.setting_or_node_span(REPLICA_PRIORITY), title)
             .help("give a replica on another host a `replica-priority` above 0; 100 is the default")
-            .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back")
-            .owned_by(name),
+            .note("the sentinels log \"-failover-abort-no-good-slave\" and retry until the primary is back"),
     )
 }
 
-fn check_cluster(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Option<Diagnostic> {
+fn check_cluster(cx: &Context<'_>, deployment: &ServerSet, set: &ConfiguredSet<'_>) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let shards = set.primaries().map(|primary| never_promoted(deployment, &set.failover(primary)));
     let unpromotable: Vec<(usize, &Node)> =
@@ -97,21 +94,20 @@ fn check_cluster(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Option<Dia
         )
     };
     Some(
-        Diagnostic::new(
-            RULE,
-            deployment.config_for(first).setting_or_node_span(CLUSTER_REPLICA_NO_FAILOVER),
-            title,
-        )
-        .help("remove it from a replica of each shard")
-        .note("only a manual `CLUSTER FAILOVER` promotes such a replica")
-        .owned_by(name),
+        cx.finding(first.setting_or_node_span(CLUSTER_REPLICA_NO_FAILOVER), title)
+            .help("remove it from a replica of each shard")
+            .note("only a manual `CLUSTER FAILOVER` promotes such a replica"),
     )
 }
 
 /// Reports a deployment that can fail over once, but not a second time.
 ///
 /// A failover or a rolling restart makes the initial primary a replica, and nothing hands its role back.
-fn check_after_failover(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Option<Diagnostic> {
+fn check_after_failover(
+    cx: &Context<'_>,
+    deployment: &ServerSet,
+    set: &ConfiguredSet<'_>,
+) -> Option<Diagnostic> {
     let name = &deployment.name.value;
     let (setting, help) = if deployment.in_cluster() {
         (CLUSTER_REPLICA_NO_FAILOVER, "remove `cluster-replica-no-failover` from")
@@ -128,10 +124,9 @@ fn check_after_failover(deployment: &Deployment, set: &ConfiguredSet<'_>) -> Opt
             let title =
                 format!("once `{}` is the primary, no replica of `{name}` can replace it", successor.id);
             return Some(
-                Diagnostic::new(RULE, deployment.config_for(primary).setting_or_node_span(setting), title)
+                cx.finding(primary.setting_or_node_span(setting), title)
                     .help(format!("{help} `{}`", primary.id))
-                    .note(format!("after a failover, `{}` is a replica that is never promoted", primary.id))
-                    .owned_by(name),
+                    .note(format!("after a failover, `{}` is a replica that is never promoted", primary.id)),
             );
         }
     }

@@ -1,40 +1,39 @@
 //! Detects a slow log that is disabled, keeps no entries, or records every command.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_diagnostic::{Diagnostic, Span};
+use cachewright_model::Server;
+use cachewright_model::ServerSet;
 use cachewright_servers::names::{SLOWLOG_LOG_SLOWER_THAN, SLOWLOG_MAX_LEN};
 
 use crate::nodes::{describe_nodes, group_by_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("no-slow-log", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Servers(check));
 
 /// The execution time, in microseconds, from which a command is logged. Valkey 8.1 calls this setting
 /// `commandlog-execution-slower-than`.
 const THRESHOLD: &str = SLOWLOG_LOG_SLOWER_THAN;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        for (span, nodes) in group_by_span(deployment, violation_span) {
-            diagnostics
-                .extend(diagnostic(span, &nodes).map(|diagnostic| diagnostic.owned_by(&deployment.name)));
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    for (span, nodes) in group_by_span(set, violation_span) {
+        cx.report_all(diagnostic(cx, span, &nodes));
     }
 }
 
 /// The span of a setting that disables the slow log, limits it to zero entries, or makes it record every command.
-fn violation_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let logs_all_or_nothing = server.number(THRESHOLD).is_some_and(|micros| micros <= 0);
-    if logs_all_or_nothing && let Some(span) = server.span(THRESHOLD) {
+fn violation_span(server: &Server<'_>) -> Option<Span> {
+    let logs_all_or_nothing = server.config.number(THRESHOLD).is_some_and(|micros| micros <= 0);
+    if logs_all_or_nothing && let Some(span) = server.config.span(THRESHOLD) {
         return Some(span);
     }
-    if server.number(SLOWLOG_MAX_LEN) == Some(0) { server.span(SLOWLOG_MAX_LEN) } else { None }
+    if server.config.number(SLOWLOG_MAX_LEN) == Some(0) { server.config.span(SLOWLOG_MAX_LEN) } else { None }
 }
 
-fn diagnostic(span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
+fn diagnostic(cx: &Context<'_>, span: Span, nodes: &[Server<'_>]) -> Option<Diagnostic> {
     let server = nodes.first()?;
     let subject = describe_nodes(nodes);
-    let (name, title, default_value) = match server.number(THRESHOLD)? {
+    let (name, title, default_value) = match server.config.number(THRESHOLD)? {
         0 => (
             THRESHOLD,
             format!("the slow log of {subject} records every command, not only slow ones"),
@@ -44,7 +43,8 @@ fn diagnostic(span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
         _ => (SLOWLOG_MAX_LEN, format!("the slow log of {subject} keeps no entries"), 128),
     };
     let setting = server.setting(name)?;
-    let diagnostic = Diagnostic::new(RULE, span, title)
+    let diagnostic = cx
+        .finding(span, title)
         .suggest_at(setting.value_span, "use the default", &setting.name, default_value)
         .note("the slow log shows which commands block the server");
     Some(diagnostic)

@@ -1,16 +1,17 @@
 //! Detects a `volatile-*` eviction policy when no ACL user is allowed to set a TTL.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::Span;
 use cachewright_model::access::{default_user, has_unmanaged_users};
-use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig};
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::catalog::Modules;
 use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
 use crate::access::has_invalid_users;
 use crate::nodes::{describe_nodes, group_by_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("nothing-expires", group: Memory, level: Warning, enabled: ByDefault, needs: Settings & Users);
+checks!(Servers(check));
 
 /// Commands that set the TTL of a key.
 const TTL_COMMANDS: [&str; 10] = [
@@ -26,55 +27,52 @@ const TTL_COMMANDS: [&str; 10] = [
     "restore-asking",
 ];
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
-        // Only declared users can prove that no client sets a TTL.
-        let Some(first_user_span) =
-            deployment.users.iter().find(|user| user.is_declared).map(|user| user.name.span)
-        else {
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if has_invalid_users(set) {
+        return;
+    }
+    // Only declared users can prove that no client sets a TTL.
+    let Some(first_user_span) = set.users.iter().find(|user| user.is_declared).map(|user| user.name.span)
+    else {
+        return;
+    };
+    if may_set_ttl(set) {
+        return;
+    }
+    for (span, nodes) in group_by_span(set, volatile_policy_span) {
+        let Some(policy) = nodes.first().and_then(|server| server.config.enum_value(MAXMEMORY_POLICY)) else {
             continue;
         };
-        if may_set_ttl(deployment) {
-            continue;
-        }
-        for (span, nodes) in group_by_span(deployment, volatile_policy_span) {
-            let Some(policy) = nodes.first().and_then(|server| server.enum_value(MAXMEMORY_POLICY)) else {
-                continue;
-            };
-            let title = format!(
-                "`{policy}` of {} finds no keys to evict: no user can set a TTL",
-                describe_nodes(&nodes)
-            );
-            diagnostics.push(
-                Diagnostic::new(RULE, span, title)
+        let title =
+            format!("`{policy}` of {} finds no keys to evict: no user can set a TTL", describe_nodes(&nodes));
+        cx.report(
+                cx.finding(span, title)
                     .related(first_user_span, "the first of the users")
                     .help("add `+expire` to the users who write keys, or use an `allkeys-…` policy")
-                    .note("once the server is full, every write fails with \"OOM command not allowed when used memory > 'maxmemory'\"")
-                    .owned_by(&deployment.name),
+                    .note("once the server is full, every write fails with \"OOM command not allowed when used memory > 'maxmemory'\""),
             );
-        }
     }
 }
 
 /// The span of a policy that only evicts keys with a TTL, if the server has a limit.
-fn volatile_policy_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let has_maxmemory = server.number(MAXMEMORY).is_some_and(|bytes| bytes > 0);
-    let policy = server.enum_value(MAXMEMORY_POLICY)?;
-    if has_maxmemory && policy.starts_with("volatile-") { server.span(MAXMEMORY_POLICY) } else { None }
+fn volatile_policy_span(server: &Server<'_>) -> Option<Span> {
+    let has_maxmemory = server.config.number(MAXMEMORY).is_some_and(|bytes| bytes > 0);
+    let policy = server.config.enum_value(MAXMEMORY_POLICY)?;
+    if has_maxmemory && policy.starts_with("volatile-") { server.config.span(MAXMEMORY_POLICY) } else { None }
 }
 
 /// Whether some user might be able to set a TTL. Assumes so with modules or users defined outside `users`.
-fn may_set_ttl(deployment: &Deployment) -> bool {
-    let has_modules = deployment.target.build.modules != Modules::NONE;
-    let has_unknown_users = deployment.nodes.iter().any(|node| has_unmanaged_users(deployment, node))
-        || deployment.users.iter().any(|user| !user.rules_valid);
+fn may_set_ttl(set: &ServerSet) -> bool {
+    let has_modules = set.target.build.modules != Modules::NONE;
+    let has_unknown_users = set.nodes.iter().any(|node| has_unmanaged_users(set, node))
+        || set.users.iter().any(|user| !user.rules_valid);
     // The built-in default user may run every command.
-    let has_builtin_default_user = default_user(deployment).is_none();
+    let has_builtin_default_user = default_user(set).is_none();
     if has_modules || has_unknown_users || has_builtin_default_user {
         return true;
     }
-    deployment.users.iter().any(|user| {
-        let permissions = deployment.permissions(user);
+    set.users.iter().any(|user| {
+        let permissions = user.permissions();
         permissions.enabled && TTL_COMMANDS.iter().any(|command| permissions.allows(command, None))
     })
 }

@@ -2,31 +2,32 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level};
+use cachewright_diagnostic::{Diagnostic, Fact, Level};
+use cachewright_model::Server;
 use cachewright_model::access::{Authentication, authentication};
 use cachewright_model::peers::{Link, LinkKind, Route};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
 use cachewright_servers::names::{
     CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_PORT, PORT, TLS_CLUSTER, TLS_PORT,
 };
 use cachewright_servers::value::BUS_PORT_OFFSET;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("open-cluster-bus", group: Security, level: Error, enabled: ByDefault, needs: Links & Hosts);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     // We refuse to render an open bus. For servers that someone else sets up, we cannot see the firewall.
-    let is_ours = model.knowledge.known.has(Fact::Rendered);
+    let is_ours = cx.fleet.knowledge.known.has(Fact::Rendered);
     let level = if is_ours { Level::Error } else { Level::Warning };
     // The first open link and the bus ports of each cluster.
     let mut clusters = BTreeMap::new();
-    let links = model.links_where(|kind| matches!(kind, LinkKind::Cluster));
+    let links = cx.fleet.links_where(|kind| matches!(kind, LinkKind::Cluster));
     // With a TLS port, `plaintext-links` has the same warning.
     let has_no_tls = |link: &Link<'_>| link.server.config.number(TLS_PORT).is_none_or(|port| port == 0);
     for link in links.into_iter().filter(|link| is_open(link) && (is_ours || has_no_tls(link))) {
         let (_, ports) = clusters.entry(link.server.owner()).or_insert((link, BTreeSet::new()));
-        ports.insert(bus_port(link.server.config));
+        ports.insert(bus_port(*link.server));
     }
     for (owner, (link, ports)) in clusters {
         let ports: Vec<String> = ports.iter().map(i128::to_string).collect();
@@ -37,29 +38,30 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         );
         let title =
             format!("any host can join the cluster `{}` without a password", link.server.declaration().value);
-        let diagnostic = Diagnostic::new(RULE, link.span, title)
+        let diagnostic = cx
+            .finding(link.span, title)
             .help(close)
             .help("or declare a `tls` table, without `cluster-bus = false`: nodes then need a certificate")
             .note(
                 "the bus has no login. A host that joins can take all slots, and the nodes then log in to it",
             );
-        diagnostics.push(Diagnostic { level, owner, ..diagnostic });
+        cx.report(Diagnostic { level, owner, ..diagnostic });
     }
 }
 
 fn is_open(link: &Link<'_>) -> bool {
-    let server = link.server.config;
+    let server = link.server;
     // In protected mode, `contradictory-settings` reports it. Turning that mode off confirms a firewall.
     link.route == Route::BetweenMachines
-        && server.bool_equals(TLS_CLUSTER, false)
-        && !server.bool_equals(CLUSTER_BUS_PORT_PROTECTED_MODE, true)
-        && server.span(CLUSTER_BUS_PORT_PROTECTED_MODE).is_none()
-        && matches!(authentication(server.deployment, server.node), Authentication::Required(_))
+        && server.config.bool_equals(TLS_CLUSTER, false)
+        && !server.config.bool_equals(CLUSTER_BUS_PORT_PROTECTED_MODE, true)
+        && server.config.span(CLUSTER_BUS_PORT_PROTECTED_MODE).is_none()
+        && matches!(authentication(server.set, server.node), Authentication::Required(_))
 }
 
-fn bus_port(server: EffectiveConfig<'_>) -> i128 {
+fn bus_port(server: Server<'_>) -> i128 {
     // A bus without TLS is at a fixed offset from the plain port, even if that is 0.
-    let derived =
-        server.configured_integer(PORT).unwrap_or(i128::from(server.node.port)) + i128::from(BUS_PORT_OFFSET);
-    server.number(CLUSTER_PORT).filter(|port| *port != 0).unwrap_or(derived)
+    let derived = server.config.configured_integer(PORT).unwrap_or(i128::from(server.node.port))
+        + i128::from(BUS_PORT_OFFSET);
+    server.config.number(CLUSTER_PORT).filter(|port| *port != 0).unwrap_or(derived)
 }

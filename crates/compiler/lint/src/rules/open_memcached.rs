@@ -1,30 +1,33 @@
 //! Detects a memcached that other machines can use without a login.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::Model;
+use cachewright_diagnostic::{Diagnostic, Span};
+use cachewright_model::Server;
+use cachewright_model::ServerSet;
 
-use crate::memcached::MemcachedServer;
 use crate::nodes::is_reached_by_other_machines;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("open-memcached", group: Security, level: Error, enabled: ByDefault, needs: Rendered & SelfManaged, tag: Unstated);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let is_open = |server: &MemcachedServer<'_>| {
+fn check(cx: &Context<'_>) {
+    let is_open = |server: &Server<'_>| {
         server.requires_authentication() == Some(false)
-            && is_reached_by_other_machines(server.deployment, server.reachability(model))
+            && is_reached_by_other_machines(
+                server.set,
+                server.memcached_reachability(cx.fleet.host(server.host())),
+            )
     };
     let mut open: Vec<_> =
-        MemcachedServer::all(model).filter(is_open).map(|server| server.deployment).collect();
-    open.dedup_by_key(|deployment| deployment.name.span);
-    for deployment in open {
-        let title =
-            format!("any host that reaches {deployment} can read and change its items without a login");
-        diagnostics.push(
-            Diagnostic::new(RULE, deployment.name.span, title)
+        cx.fleet.memcached().flat_map(ServerSet::servers).filter(is_open).map(|server| server.set).collect();
+    open.dedup_by_key(|set| set.name.span);
+    for set in open {
+        let title = format!("any host that reaches {set} can read and change its items without a login");
+        cx.report(
+            cx.finding(set.name.span, title)
                 .help("set `auth-file` or `enable-sasl` under `config`: see `cachewright explain memcached`")
                 .help("or let only its clients reach its port, with a firewall or a NetworkPolicy. Then write `lints.open-memcached = \"allow\"`")
-                .owned_by(&deployment.name),
+                .owned_by(&set.name),
         );
     }
 }

@@ -1,50 +1,49 @@
 //! Detects sentinels that have a password of their servers, and that other hosts can control without a login.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Owner, Span};
+use cachewright_diagnostic::{Diagnostic, Fact, Owner, Span};
 use cachewright_model::access::{
     Authentication, Reachability, authentication, default_user, node_reachability, powers,
     requires_client_certificate,
 };
 use cachewright_model::peers::{LinkKind, Route};
-use cachewright_model::{Deployment, Model, Node};
+use cachewright_model::{Fleet, Node, ServerSet};
 use cachewright_servers::names::AUTH_PASS;
 
 use crate::access::{GIVES_PASSWORDS_AWAY, has_invalid_users};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("open-sentinels", group: Security, level: Warning, enabled: ByDefault, needs: Settings & Users | Links);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if !model.knowledge.known.has(Fact::Settings) {
-        return diagnostics.extend(check_running(model));
+fn check(cx: &Context<'_>) {
+    if !cx.fleet.knowledge.known.has(Fact::Settings) {
+        return cx.report_all(check_running(cx));
     }
-    for set in model.sentinel_sets() {
-        let Some(password) = password_of_servers(model, set) else { continue };
-        if open_sentinels(model, set).next().is_some() {
-            let found =
-                diagnostic(set, set.name.span).related(password, "they have this password of their servers");
-            diagnostics.push(found.owned_by(Owner::Sentinels(set.name.as_str())));
+    for set in cx.fleet.sentinel_sets() {
+        let Some(password) = password_of_servers(cx.fleet, set) else { continue };
+        if open_sentinels(cx.fleet, set).next().is_some() {
+            let found = diagnostic(cx, set, set.name.span)
+                .related(password, "they have this password of their servers");
+            cx.report(found.owned_by(Owner::Sentinels(set.name.as_str())));
         }
     }
 }
 
 /// A running sentinel does not show its password, but it has one if its servers require a login.
-fn check_running(model: &Model) -> Option<Diagnostic> {
+fn check_running(cx: &Context<'_>) -> Option<Diagnostic> {
     let link =
-        model.links_where(|kind| matches!(kind, LinkKind::Monitoring(_))).into_iter().find(|link| {
-            let [client, server] = [link.client.config, link.server.config];
+        cx.fleet.links_where(|kind| matches!(kind, LinkKind::Monitoring(_))).into_iter().find(|link| {
+            let [client, server] = [link.client, link.server];
             link.credentials().is_none()
                 && link.route > Route::MayBeLoopback
-                && is_open(client.deployment, client.node)
-                && matches!(authentication(server.deployment, server.node), Authentication::Required(_))
+                && is_open(client.set, client.node)
+                && matches!(authentication(server.set, server.node), Authentication::Required(_))
         })?;
-    Some(diagnostic(link.client.config.deployment, link.client.declaration().span))
+    Some(diagnostic(cx, link.client.set, link.client.declaration().span))
 }
 
-fn diagnostic(set: &Deployment, span: Span) -> Diagnostic {
-    Diagnostic::new(
-        RULE,
-        span,
+fn diagnostic(cx: &Context<'_>, set: &ServerSet, span: Span) -> Diagnostic {
+    cx.finding(span,
         format!("anyone who can reach {set} can make them give away their servers' passwords"),
     )
     .help_for_spec(
@@ -55,24 +54,25 @@ fn diagnostic(set: &Deployment, span: Span) -> Diagnostic {
 }
 
 /// Where a set gets a password for one of the servers that it monitors.
-pub(super) fn password_of_servers(model: &Model, set: &Deployment) -> Option<Span> {
-    let mut monitors = model.monitored_deployments(set);
+pub(super) fn password_of_servers(fleet: &Fleet<'_>, set: &ServerSet) -> Option<Span> {
+    let mut monitors = fleet.monitored_by(set);
     let own = monitors.find_map(|(.., monitor)| monitor.settings.get(AUTH_PASS)?.origin.span());
     own.or(set.auth.as_ref().map(|auth| auth.password.span))
 }
 
 /// The sentinels of a set that are known to let other hosts control them without a login.
-pub(super) fn open_sentinels<'m>(model: &'m Model, set: &'m Deployment) -> impl Iterator<Item = &'m Node> {
+pub(super) fn open_sentinels<'m>(fleet: &Fleet<'m>, set: &'m ServerSet) -> impl Iterator<Item = &'m Node> {
     set.nodes.iter().filter(move |node| {
-        is_open(set, node) && node_reachability(model, &set.shared_settings, node) > Some(Reachability::Host)
+        is_open(set, node)
+            && node_reachability(fleet.host(node.host), &node.config) > Some(Reachability::Host)
     })
 }
 
-fn is_open(set: &Deployment, node: &Node) -> bool {
-    let is_limited = default_user(set).is_some_and(|user| powers(set.permissions(user), true).is_empty());
+fn is_open(set: &ServerSet, node: &Node) -> bool {
+    let is_limited = default_user(set).is_some_and(|user| powers(user.permissions(), true).is_empty());
     !has_invalid_users(set)
         && authentication(set, node) == Authentication::NotRequired
-        && !requires_client_certificate(set, node)
+        && !requires_client_certificate(node)
         && !is_limited
 }
 

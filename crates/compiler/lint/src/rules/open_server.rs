@@ -6,63 +6,71 @@
 //! - In a container of a spec, a published port does: [`check_published`].
 //! - In an existing container, a published port or the host's network does: [`check_container`].
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
+use crate::runtime::hosted_runtime;
+use cachewright_diagnostic::{Diagnostic, Level, Span};
+use cachewright_model::Host;
+use cachewright_model::NodeKind;
+use cachewright_model::Part;
 use cachewright_model::access::{
     Authentication, Reachability, authentication, default_user, is_harmless, node_reachability,
     protected_mode_applies, requires_client_certificate,
 };
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
-use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, ListenAddress, Model, Node, Origin, ReadConfig, SettingValue};
+use cachewright_model::{ConfigValue, ListenAddress, Node, Origin, Server, ServerSet};
 use cachewright_servers::names::{BIND, PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS, TLS_PORT};
 use cachewright_servers::value::Value;
 
 use super::ignored_variable::{ignored_password, password_help};
 use super::open_sentinels::{open_sentinels, password_of_servers};
 use crate::access::{has_invalid_auth_settings, has_written_nopass, password_step};
-use crate::memcached::MemcachedServer;
-use crate::rule;
-use crate::runtime::{HostedServer, Program};
+use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("open-server", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if model.runtime.as_ref().is_some_and(Runtime::is_container) {
-        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
+fn check(cx: &Context<'_>) {
+    if hosted_runtime(cx.fleet).is_some_and(Runtime::is_container) {
+        return cx
+            .report_all(HostedServer::new(cx.fleet).as_ref().and_then(|server| check_container(cx, server)));
     }
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
+    for deployment in cx.fleet.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
         // In a container, this only shows that no login is needed. The finding is then about the published port.
-        let open = check_deployment(model, deployment);
-        if !deployment.platform().has_containers() {
-            diagnostics.extend(open);
+        let open = check_deployment(cx, deployment);
+        if !deployment.platform.has_containers() {
+            cx.report_all(open);
         } else if open.is_some() {
-            diagnostics.extend(check_published(deployment, auth_help(deployment)));
+            cx.report_all(check_published(cx, deployment, auth_help(deployment)));
         }
     }
-    diagnostics.extend(model.sentinel_sets().filter_map(|set| check_named_sentinels(model, set)));
+    cx.report_all(cx.fleet.sentinel_sets().filter_map(|set| check_named_sentinels(cx, set)));
     // A memcached on a host is left to `memcached-on-all-interfaces` and `public-plaintext`.
-    for server in MemcachedServer::all(model).filter(|server| server.requires_authentication() == Some(false))
+    for server in cx
+        .fleet
+        .memcached()
+        .flat_map(ServerSet::servers)
+        .filter(|server| server.requires_authentication() == Some(false))
     {
-        diagnostics.extend(check_published(server.deployment, "set `auth-file`"));
+        cx.report_all(check_published(cx, server.set, "set `auth-file`"));
     }
 }
 
 /// Reports sentinels that need no login, and that listen on all addresses although nobody has asked for that.
-fn check_named_sentinels(model: &Model, set: &Deployment) -> Option<Diagnostic> {
+fn check_named_sentinels(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
     let is_on_all_by_default = |node: &Node| {
         let is_derived =
-            set.setting(node, BIND).is_some_and(|bind| matches!(bind.origin, Origin::Derived(..)));
-        is_derived && AnyNode::new(set, node).listen_addresses().iter().any(ListenAddress::is_wildcard)
+            node.config.setting(BIND).is_some_and(|bind| matches!(bind.origin, Origin::Derived(..)));
+        is_derived && set.server(node).listen_addresses().iter().any(ListenAddress::is_wildcard)
     };
     // `open-sentinels` reports those.
-    if password_of_servers(model, set).is_some() {
+    if password_of_servers(cx.fleet, set).is_some() {
         return None;
     }
-    let node = open_sentinels(model, set).find(|node| is_on_all_by_default(node))?;
+    let node = open_sentinels(cx.fleet, set).find(|node| is_on_all_by_default(node))?;
     let title = format!("{set} need no password, and listen on every network of their hosts");
     Some(
-        Diagnostic::new(RULE, set.name.span, title)
-            .related(model.host(node.host).address.span, "a name does not say which address to listen on")
+        cx.finding(set.name.span, title)
+            .related(cx.fleet.host(node.host).address.span, "a name does not say which address to listen on")
             .help(
                 "set `requirepass = { env = \"…\" }` under their `config`, or `bind` to a private IP address",
             )
@@ -71,11 +79,12 @@ fn check_named_sentinels(model: &Model, set: &Deployment) -> Option<Diagnostic> 
 }
 
 /// Reports a container of a spec that needs no login. Like any container, it is only open if its port is published.
-fn check_published(deployment: &Deployment, login_help: &str) -> Option<Diagnostic> {
-    let port = deployment.published_port().filter(|port| !port.is_loopback)?;
-    let advice = deployment.platform().advice();
+fn check_published(cx: &Context<'_>, deployment: &ServerSet, login_help: &str) -> Option<Diagnostic> {
+    let port = deployment.published_port.filter(|port| !port.is_loopback)?;
+    let advice = deployment.platform.advice();
     let title = format!("anyone who can reach `{}` can use it without a password", deployment.name.value);
-    let mut diagnostic = Diagnostic::new(RULE, port.span, title)
+    let mut diagnostic = cx
+        .finding(port.span, title)
         .label(advice.published.as_deref()?)
         .help(format!("if all clients run on this machine, write `publish = \"127.0.0.1:{}\"`", port.number))
         .help(format!("or {login_help}"));
@@ -85,21 +94,9 @@ fn check_published(deployment: &Deployment, login_help: &str) -> Option<Diagnost
 
 /// Reports the most widely reachable node that needs no login. The checks for containers use this as a test for an open
 /// default user.
-fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let is_tls_known =
-        ![PORT, TLS_PORT, TLS_AUTH_CLIENTS].iter().any(|name| deployment.invalid_settings.contains(*name));
-    // A default user that can only show the server's state may stay open.
-    let harmless = default_user(deployment).is_some_and(|user| is_harmless(deployment.permissions(user)));
-    // The spec asks for TLS, but the build lacks it. Once that is fixed, the server might require client certificates.
-    let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
-    if harmless || !is_tls_known || tls_unsupported {
-        return None;
-    }
-    let reachable =
-        deployment.nodes.iter().filter(|node| admits_anyone(deployment, node)).filter_map(|node| {
-            let reach = node_reachability(model, &deployment.shared_settings, node)?;
-            (reach > Reachability::Host).then_some((reach, node))
-        });
+fn check_deployment(cx: &Context<'_>, deployment: &ServerSet) -> Option<Diagnostic> {
+    let reach_of = |node: &Node| open_reach(cx.fleet.host(node.host), deployment.server(node));
+    let reachable = deployment.nodes.iter().filter_map(|node| Some((reach_of(node)?, node)));
     let (reach, node) = reachable.max_by_key(|(reach, _)| *reach)?;
     let name = &deployment.name.value;
     let title = if reach == Reachability::Internet {
@@ -107,9 +104,10 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     } else {
         format!("anyone who can reach `{name}` can use it without a password")
     };
-    let host = model.host(node.host);
+    let host = cx.fleet.host(node.host);
     let Unprotected { span, label, note } = why_unprotected(deployment, node);
-    let mut diagnostic = Diagnostic::new(RULE, span, title)
+    let mut diagnostic = cx
+        .finding(span, title)
         .label(label)
         .related(host.address.span, format!("`{}` listens on this address", node.id))
         .help_for_spec(auth_help(deployment))
@@ -124,16 +122,24 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
     Some(diagnostic.owned_by(name))
 }
 
-/// Whether neither a password, nor protected mode, nor a client certificate keeps clients out.
-fn admits_anyone(deployment: &Deployment, node: &Node) -> bool {
-    authentication(deployment, node) == Authentication::NotRequired
-        && !protected_mode_applies(deployment, node)
-        && !requires_client_certificate(deployment, node)
+/// From where anyone can use a server without a login. `None` if only its own host can, or if that is not known.
+fn open_reach(host: &Host, Server { set, node, config }: Server<'_>) -> Option<Reachability> {
+    // If the build lacks the TLS that the spec asks for, the server might require certificates once that is fixed.
+    let is_tls_known = !set.is_unknown(&[PORT, TLS_PORT, TLS_AUTH_CLIENTS]) && !set.lacks(&[Part::Tls]);
+    // A default user that can only show the server's state may stay open.
+    let is_default_harmless = default_user(set).is_some_and(|user| is_harmless(user.permissions()));
+    let admits_anyone = authentication(set, node) == Authentication::NotRequired
+        && !protected_mode_applies(set, node)
+        && !requires_client_certificate(node);
+    if is_default_harmless || !is_tls_known || !admits_anyone {
+        return None;
+    }
+    node_reachability(host, config).filter(|reach| *reach > Reachability::Host)
 }
 
 /// Help text that explains how to turn on authentication in a spec with this topology.
-fn auth_help(deployment: &Deployment) -> &'static str {
-    if deployment.spec.users.declares(DEFAULT_USER) {
+fn auth_help(deployment: &ServerSet) -> &'static str {
+    if default_user(deployment).is_some_and(|user| user.is_declared) {
         "remove `nopass` from the rules of `default` and give it a `password`, or declare other users and remove `default`"
     } else if deployment.is_standalone() {
         "declare `users`, or set `requirepass = { env = \"…\" }` under `config`"
@@ -149,7 +155,7 @@ struct Unprotected {
     note: &'static str,
 }
 
-fn why_unprotected(deployment: &Deployment, node: &Node) -> Unprotected {
+fn why_unprotected(deployment: &ServerSet, node: &Node) -> Unprotected {
     if let Some(user) = default_user(deployment)
         && user.is_declared
     {
@@ -159,8 +165,8 @@ fn why_unprotected(deployment: &Deployment, node: &Node) -> Unprotected {
             note: "every connection is the default user until it logs in",
         };
     }
-    if let Some(setting) = deployment.setting(node, PROTECTED_MODE)
-        && setting.value == SettingValue::Value(Value::Bool(false))
+    if let Some(setting) = node.config.setting(PROTECTED_MODE)
+        && setting.value == ConfigValue::Known(Value::Bool(false))
         && let Some(span) = setting.origin.span()
     {
         return Unprotected {
@@ -186,13 +192,13 @@ pub(super) struct PublicEntry {
 
 /// How other hosts get into a container without a login. `None` if they cannot, or if that is unknown.
 pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<PublicEntry> {
-    let is_unprotected = match server.program {
-        Program::Redis(config) => check_deployment(server.model, config.deployment).is_some(),
-        Program::Sentinel(config) => {
-            server.listeners()?.plain.is_some() && config.bool_equals(PROTECTED_MODE, false)
+    let is_unprotected = match server.kind() {
+        NodeKind::Server => open_reach(server.host, **server).is_some(),
+        NodeKind::Sentinel => {
+            server.listeners()?.plain.is_some() && server.config.bool_equals(PROTECTED_MODE, false)
         }
         // memcached has no protected mode.
-        Program::Memcached(_) => true,
+        NodeKind::Memcached => true,
     };
     let listeners = server.listeners()?;
     if !is_unprotected || server.requires_login()? || server.loopback_bind().is_some() {
@@ -209,7 +215,8 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<PublicEntry> {
         });
     }
     // A TLS port that requires a client certificate is not open.
-    let needs_certificate = server.config().is_some_and(|config| config.has_flag(TLS_AUTH_CLIENTS, "yes"));
+    let needs_certificate =
+        server.directives().is_some_and(|config| config.has_flag(TLS_AUTH_CLIENTS, "yes"));
     let port =
         server.public_port().filter(|port| !needs_certificate || listeners.tls != Some(port.target))?;
     let advice = server.runtime.platform.advice();
@@ -228,21 +235,20 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<PublicEntry> {
 }
 
 /// Reports an existing container that is open to other hosts, or else one whose passwords keep no client out.
-fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_container(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     // `unset-variable` reports the cause.
     if server.runtime.has_unset_password {
         return None;
     }
     let Some(PublicEntry { span: entry, label, remedy }) = public_entry(server) else {
-        return check_unused_passwords(server);
+        return check_unused_passwords(cx, server);
     };
     let title = format!("anyone who can reach {server} can use it without a password");
     let mut diagnostic = match ignored_password(server) {
-        Some(variable) => {
-            Diagnostic::new(RULE, variable.span, format!("{title}: it ignores `{}`", variable.value))
-                .related(entry, label)
-        }
-        None => Diagnostic::new(RULE, entry, title).label(label),
+        Some(variable) => cx
+            .finding(variable.span, format!("{title}: it ignores `{}`", variable.value))
+            .related(entry, label),
+        None => cx.finding(entry, title).label(label),
     };
     // The note on firewalls is about published ports, so it does not apply to the host's network.
     if server.runtime.network.is_none() {
@@ -257,14 +263,15 @@ fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
 
 /// Reports users with passwords beside an open default user. A private network needs no password, but someone who
 /// sets passwords expects them to keep others out.
-fn check_unused_passwords(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let deployment = server.redis()?.deployment;
+fn check_unused_passwords(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
+    server.redis()?;
+    let deployment = server.set;
     let is_cut_off = server.runtime.network.is_some_and(|network| network.value == NetworkMode::Disabled);
     if is_cut_off || has_invalid_auth_settings(deployment) || server.loopback_bind().is_some() {
         return None;
     }
     // Only go on if the default user is open.
-    check_deployment(server.model, deployment)?;
+    open_reach(server.host, **server)?;
     // Someone who has written down the rules of `default` has seen that it is open.
     if has_written_nopass(deployment) {
         return None;
@@ -272,7 +279,7 @@ fn check_unused_passwords(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let user = deployment.users.iter().find(|user| !user.passwords.is_empty())?;
     let title = format!("{server} has users with passwords, but anyone can use it without one");
     Some(
-        Diagnostic::new(RULE, user.name.span, title)
+        cx.finding(user.name.span, title)
             .help("once all clients log in, add `user default off`")
             .note("every connection is the default user until it logs in, and that user may do everything"),
     )

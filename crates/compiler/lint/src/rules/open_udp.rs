@@ -1,45 +1,53 @@
 //! Detects a memcached UDP port that other hosts can reach, and abuse for amplification attacks.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::Model;
+use crate::runtime::hosted_runtime;
+use cachewright_diagnostic::Level;
+use cachewright_model::ServerSet;
 use cachewright_model::access::Reachability;
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
 use cachewright_servers::names::UDP_PORT;
 
-use crate::memcached::MemcachedServer;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings, tag: Review);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if model.runtime.as_ref().is_some_and(keeps_udp_private) {
+fn check(cx: &Context<'_>) {
+    if hosted_runtime(cx.fleet).is_some_and(keeps_udp_private) {
         return;
     }
     // The containers that we render publish no port.
-    for server in MemcachedServer::all(model).filter(|server| !server.deployment.platform().has_containers())
+    for server in cx
+        .fleet
+        .memcached()
+        .flat_map(ServerSet::servers)
+        .filter(|server| !server.set.platform.has_containers())
     {
         let Some((port, span)) = server.explicit_number(UDP_PORT).filter(|(port, _)| *port > 0) else {
             continue;
         };
-        let Some(reach) = server.reachability(model).filter(|reach| *reach > Reachability::Host) else {
+        let Some(reach) = server
+            .memcached_reachability(cx.fleet.host(server.host()))
+            .filter(|reach| *reach > Reachability::Host)
+        else {
             continue;
         };
         // With a conflicting option memcached does not start, which `contradictory-settings` reports.
-        let conflicts = server.facts(UDP_PORT).map_or(&[][..], |facts| facts.conflicts);
+        let conflicts = server.option_facts(UDP_PORT).map_or(&[][..], |facts| facts.conflicts);
         if conflicts.iter().any(|other| server.option(other).is_some()) {
             continue;
         }
         let clients = if reach == Reachability::Internet { "the internet" } else { "other hosts" };
         let title =
-            format!("`{}` answers UDP requests from {clients} on port {port}", server.deployment_name());
-        let mut diagnostic = Diagnostic::new(RULE, span, title)
+            format!("`{}` answers UDP requests from {clients} on port {port}", server.set.name.as_str());
+        let mut diagnostic = cx.finding(span, title)
             .help("remove `udp-port`")
             .note("attackers can direct answers ten thousand times as large as the request at a forged address, and UDP has no logins")
-            .owned_by(server.deployment_name());
+            .owned_by(server.set.name.as_str());
         if reach == Reachability::Internet {
             diagnostic.level = Level::Error;
         }
-        diagnostics.push(diagnostic);
+        cx.report(diagnostic);
     }
 }
 

@@ -1,48 +1,45 @@
 //! Detects a `nopass` ACL user, other than `default`, that other hosts can log in as.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::access::{
-    Reachability, is_harmless, is_passwordless, node_reachability, requires_client_certificate,
-};
+use crate::access::has_unknown_tls;
+use cachewright_diagnostic::Diagnostic;
+use cachewright_model::access::{Reachability, is_harmless, node_reachability, requires_client_certificate};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Deployment, Model, User};
+use cachewright_model::{ServerSet, User};
 use cachewright_servers::text::acl::AclRule;
 
 use crate::access::{format_acl_rule, handwritten_users, has_invalid_auth_settings};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: Users);
+checks!(ServersAndSentinels(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in
-        model.servers_and_sentinels().filter(|deployment| !has_invalid_auth_settings(deployment))
-    {
-        let reachable = deployment.nodes.iter().any(|node| {
-            let is_remote = node_reachability(model, &deployment.shared_settings, node)
-                .is_some_and(|reach| reach > Reachability::Host);
-            is_remote && !requires_client_certificate(deployment, node)
-        });
-        if reachable && !deployment.invalid_settings.iter().any(|name| name.starts_with("tls-")) {
-            diagnostics.extend(handwritten_users(deployment).filter_map(|user| check_user(deployment, user)));
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if has_invalid_auth_settings(set) {
+        return;
+    }
+    let reachable = set.nodes.iter().any(|node| {
+        let is_remote = node_reachability(cx.fleet.host(node.host), &node.config)
+            .is_some_and(|reach| reach > Reachability::Host);
+        is_remote && !requires_client_certificate(node)
+    });
+    if reachable && !has_unknown_tls(set) {
+        cx.report_all(handwritten_users(set).filter_map(|user| check_user(cx, user)));
     }
 }
 
-fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+fn check_user(cx: &Context<'_>, user: &User) -> Option<Diagnostic> {
     let name = &user.name.value;
-    if name == DEFAULT_USER || !is_passwordless(deployment, user) || is_harmless(deployment.permissions(user))
-    {
+    if name == DEFAULT_USER || !user.is_open() || is_harmless(user.permissions()) {
         return None;
     }
     let nopass = user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass)?;
     let title =
         format!("anyone can log in as `{name}`: `{}` accepts any password", format_acl_rule(&nopass.value));
     Some(
-        Diagnostic::new(RULE, nopass.span, title)
+        cx.finding(nopass.span, title)
             .help_for_spec("remove `nopass` and add `password.env = \"…\"`")
             .help_for_files("remove `nopass` and add `>PASSWORD`")
-            .note("protected mode only checks the default user")
-            .owned_by(&deployment.name),
+            .note("protected mode only checks the default user"),
     )
 }
 

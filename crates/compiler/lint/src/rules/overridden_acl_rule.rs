@@ -4,65 +4,67 @@
 //! same commands, keys or channels, and *cancels* it if it also changes the outcome. The file also reports a `nopass`
 //! that a password cancels, and an `on` or `off` that contradicts the spec's `enabled`.
 
+use cachewright_model::Deployment;
+use cachewright_model::Model;
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
-use cachewright_model::{Deployment, Model, User};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
+use cachewright_model::{ServerSet, User};
 use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 
 use super::peers_lack_permissions::{PeerLogin, peer_logins};
-use crate::access::{
-    abbreviated_quoted_list, format_acl_rule, general_library_span, handwritten_users, has_invalid_users,
-};
-use crate::rule;
+use crate::access::{abbreviated_quoted_list, format_acl_rule, handwritten_users, has_invalid_users};
+use crate::{Context, checks, rule};
 
 rule!("overridden-acl-rule", group: Acl, level: Warning, enabled: ByDefault, needs: Users);
+checks!(Fleet(check), Spec(check_spec));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let logins = peer_logins(model);
-    for deployment in model.servers_and_sentinels().filter(|deployment| !has_invalid_users(deployment)) {
-        for user in handwritten_users(deployment) {
-            diagnostics.append(check_order(&logins, deployment, user));
-            diagnostics.extend(check_nopass(deployment, user));
-            diagnostics.extend(check_enabled_conflict(deployment, user));
+fn check(cx: &Context<'_>) {
+    let logins = peer_logins(cx.fleet);
+    for set in cx.fleet.servers_and_sentinels().filter(|set| !has_invalid_users(set)) {
+        for user in handwritten_users(set) {
+            cx.report_all(check_order(cx, &logins, set, user));
+            cx.report_all(check_nopass(cx, set, user));
         }
     }
 }
 
+fn check_spec(cx: &Context<'_>, model: &Model) {
+    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
+        cx.report_all(
+            handwritten_users(deployment).filter_map(|user| check_enabled_conflict(cx, deployment, user)),
+        );
+    }
+}
+
 /// Reports one finding for each ACL rule that cancels earlier ACL rules of the user.
-fn check_order(logins: &[PeerLogin<'_>], deployment: &Deployment, user: &User) -> Diagnostics {
+fn check_order(cx: &Context<'_>, logins: &[PeerLogin<'_>], set: &ServerSet, user: &User) -> Diagnostics {
     // For the index of each cancelling rule, the indexes of the rules that it cancels.
     let mut cancelled_by: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for (index, rule) in user.rules.iter().enumerate() {
         // What keyspaces need is left to `uncovered-keyspace`.
-        if is_derived_from_keyspace(deployment, user, rule.span) {
+        if user.keyspace_spans.contains(&rule.span) {
             continue;
         }
-        let Some(cancelling) = cancelling_rule(deployment, user, index) else { continue };
+        let Some(cancelling) = cancelling_rule(set, user, index) else { continue };
         // `peers-lack-permissions` reports a revoked command that a replica or a sentinel needs.
-        if !logins.iter().any(|login| login.needs_revoked(deployment, user, &rule.value)) {
+        if !logins.iter().any(|login| login.needs_revoked(set, user, &rule.value)) {
             cancelled_by.entry(cancelling).or_default().push(index);
         }
     }
     cancelled_by
         .into_iter()
-        .filter_map(|(cancelling, cancelled)| diagnostic(deployment, user, cancelling, &cancelled))
+        .filter_map(|(cancelling, cancelled)| diagnostic(cx, set, user, cancelling, &cancelled))
         .collect()
 }
 
-/// An ACL rule that is derived from a keyspace has the span of the keyspace's name in the user's table.
-fn is_derived_from_keyspace(deployment: &Deployment, user: &User, rule_span: Span) -> bool {
-    let spec = deployment.spec.users.get(&user.name);
-    spec.is_some_and(|spec| spec.keyspace_names().any(|name| name.span == rule_span))
-}
-
 /// The index of the later rule that cancels the rule at `index`.
-pub(super) fn cancelling_rule(deployment: &Deployment, user: &User, index: usize) -> Option<usize> {
+pub(super) fn cancelling_rule(set: &ServerSet, user: &User, index: usize) -> Option<usize> {
     let rule = &user.rules[index].value;
     // `library = "client"` is meant to be adjusted, as with `-@write`. Only dangerous commands come back by mistake.
     let is_dangerous = matches!(rule, AclRule::Category { name, .. } if name == "dangerous");
-    if general_library_span(deployment, user) == Some(user.rules[index].span) && !is_dangerous {
+    if user.general_library_span == Some(user.rules[index].span) && !is_dangerous {
         return None;
     }
     // Servers read rules from left to right, so only the last one that applies counts.
@@ -71,7 +73,7 @@ pub(super) fn cancelling_rule(deployment: &Deployment, user: &User, index: usize
         .iter()
         .enumerate()
         .skip(index + 1)
-        .rfind(|(_, later)| overrides(deployment, user, &later.value, rule))?;
+        .rfind(|(_, later)| overrides(set, user, &later.value, rule))?;
 
     // A later rule that says the same cancels nothing.
     let is_cancelled = match rule {
@@ -85,10 +87,10 @@ pub(super) fn cancelling_rule(deployment: &Deployment, user: &User, index: usize
 }
 
 /// Whether `later` decides anew about what `earlier` allows or forbids.
-fn overrides(deployment: &Deployment, user: &User, later: &AclRule, earlier: &AclRule) -> bool {
+fn overrides(set: &ServerSet, user: &User, later: &AclRule, earlier: &AclRule) -> bool {
     let covers_all_commands = matches!(later, AclRule::AllCommands | AclRule::NoCommands | AclRule::Reset);
     match earlier {
-        AclRule::Command { name, sub, .. } => rule_covers_command(deployment, later, name, sub.as_deref()),
+        AclRule::Command { name, sub, .. } => rule_covers_command(set, later, name, sub.as_deref()),
         AclRule::AllCommands => covers_all_commands,
         AclRule::Category { allow: true, name } => {
             covers_all_commands || matches!(later, AclRule::Category { name: other, .. } if other == name)
@@ -97,7 +99,7 @@ fn overrides(deployment: &Deployment, user: &User, later: &AclRule, earlier: &Ac
         AclRule::Category { allow: false, name } => match later {
             AclRule::AllCommands => true,
             AclRule::Category { allow: true, .. } => {
-                !commands_allowed_again(deployment, user, name, later).is_empty()
+                !commands_allowed_again(set, user, name, later).is_empty()
             }
             _ => false,
         },
@@ -124,13 +126,13 @@ fn is_forbidden_again(user: &User, index: usize, category: &str) -> bool {
 /// The commands of the category `forbidden` that `later_rule` allows, if the user still has them after all rules.
 /// Leaves out commands that a rule names, because those are deliberate.
 fn commands_allowed_again(
-    deployment: &Deployment,
+    set: &ServerSet,
     user: &User,
     forbidden: &str,
     later_rule: &AclRule,
 ) -> Vec<String> {
-    let target = deployment.target;
-    let permissions = deployment.permissions(user);
+    let target = set.target;
+    let permissions = user.permissions();
     let mut commands = Vec::new();
     for command in acl::commands(target) {
         let Some(facts) = command.at(target.versions.first) else { continue };
@@ -163,8 +165,8 @@ fn has_rule_naming(user: &User, command: &str) -> bool {
 }
 
 /// Whether a rule applies to a whole command or subcommand.
-fn rule_covers_command(deployment: &Deployment, rule: &AclRule, name: &str, sub: Option<&str>) -> bool {
-    let target = deployment.target;
+fn rule_covers_command(set: &ServerSet, rule: &AclRule, name: &str, sub: Option<&str>) -> bool {
+    let target = set.target;
     match rule {
         AclRule::AllCommands | AclRule::NoCommands | AclRule::Reset => true,
         AclRule::Command { name: other, sub: other_sub, .. } => {
@@ -197,7 +199,8 @@ fn is_granting_rule(rule: &AclRule) -> bool {
 /// The finding for one rule that cancels others. `cancelling` and `cancelled` are indexes into the user's rules. The
 /// first cancelled rule decides the wording.
 fn diagnostic(
-    deployment: &Deployment,
+    cx: &Context<'_>,
+    set: &ServerSet,
     user: &User,
     cancelling: usize,
     cancelled: &[usize],
@@ -213,7 +216,7 @@ fn diagnostic(
     let reorder_help = format!("write {cancelled_text} after `{rule_text}`, or remove {pronoun}");
     let (title, help) = match (&first.value, &later_rule.value) {
         (AclRule::Category { allow: false, name: category }, granting) if is_granting_rule(granting) => {
-            let regranted_commands = commands_allowed_again(deployment, user, category, granting);
+            let regranted_commands = commands_allowed_again(set, user, category, granting);
             let title = format!(
                 "`{name}` can run {} despite {cancelled_text}, because `{rule_text}` comes later",
                 abbreviated_quoted_list(&regranted_commands)
@@ -248,38 +251,42 @@ fn diagnostic(
             reorder_help,
         ),
     };
-    let mut diagnostic = Diagnostic::new(RULE, first.span, title);
+    let mut diagnostic = cx.finding(first.span, title);
     // If the TOML string contains escapes, both spans cover the whole string, and a second label would not help.
     if later_rule.span != first.span {
         diagnostic = diagnostic.related(later_rule.span, "this comes later and wins");
     }
-    Some(diagnostic.help(help).note("servers read rules from left to right").owned_by(&deployment.name))
+    Some(diagnostic.help(help).note("servers read rules from left to right").owned_by(&set.name))
 }
 
 /// Reports a `nopass` that has no effect because the user also has passwords.
-fn check_nopass(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
+fn check_nopass(cx: &Context<'_>, set: &ServerSet, user: &User) -> Option<Diagnostic> {
     let nopass = user.rules.iter().rfind(|rule| rule.value == AclRule::NoPass)?;
     let password = user.passwords.first()?;
-    if !deployment.permissions(user).nopass {
+    // The permissions of the user include the effect of the password, so only its rules show the conflict.
+    let decides = |rule: &&AclRule| {
+        matches!(rule, AclRule::NoPass | AclRule::ResetPass | AclRule::Reset | AclRule::AddHash(_))
+    };
+    if user.plain_rules().rfind(decides) != Some(&AclRule::NoPass) {
         return None;
     }
     let name = &user.name.value;
     let title = format!("`nopass` of `{name}` has no effect: the user has a password");
     Some(
-        Diagnostic::new(RULE, nopass.span, title)
+        cx.finding(nopass.span, title)
             .related(password.span, "the password")
             .help("remove `nopass`, or remove the passwords if anyone may log in as this user")
             .note("a password after `nopass` cancels it")
-            .owned_by(&deployment.name),
+            .owned_by(&set.name),
     )
 }
 
 /// Reports an `on` or `off` in a user's ACL rules that contradicts its `enabled` key in the spec.
-fn check_enabled_conflict(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let declared: Spanned<bool> = deployment.spec.users.get(&user.name)?.enabled?;
+fn check_enabled_conflict(cx: &Context<'_>, set: &Deployment, user: &User) -> Option<Diagnostic> {
+    let declared: Spanned<bool> = set.spec.users.get(&user.name)?.enabled?;
     // The first rule is the `on` or `off` that cachewright derives from `enabled`.
     let state = user.rules.iter().skip(1).rfind(|rule| matches!(rule.value, AclRule::On | AclRule::Off))?;
-    if deployment.permissions(user).enabled == declared.value {
+    if user.permissions().enabled == declared.value {
         return None;
     }
     let name = &user.name.value;
@@ -290,10 +297,10 @@ fn check_enabled_conflict(deployment: &Deployment, user: &User) -> Option<Diagno
         declared.value
     );
     Some(
-        Diagnostic::new(RULE, state.span, title)
+        cx.finding(state.span, title)
             .related(declared.span, "declared here")
             .help(format!("remove `{rule_text}` from the rules"))
-            .owned_by(&deployment.name),
+            .owned_by(&set.name),
     )
 }
 

@@ -1,14 +1,14 @@
 //! Detects a string keyspace with partial updates, each of which rewrites the whole value.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::Model;
 use cachewright_model::spec::DataType;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("partial-update-of-string", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for (keyspace, _) in model
         .keyspaces_with_deployments()
         .filter(|(keyspace, _)| keyspace.data_type.value == DataType::String)
@@ -17,8 +17,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             let title =
                 format!("`{}` is a string, so each update rewrites the whole value", keyspace.name.value);
             let help = "write `type = \"hash\"`, with a new prefix if there are keys already";
-            diagnostics
-                .push(Diagnostic::new(RULE, updates.span, title).help(help).owned_by(&keyspace.deployment));
+            cx.report(cx.finding(updates.span, title).help(help).owned_by(&keyspace.deployment));
         }
     }
 }

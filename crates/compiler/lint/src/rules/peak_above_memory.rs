@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_diagnostic::{Diagnostic, quoted_list};
 use cachewright_model::Model;
 use cachewright_model::sizing::footprint::{
     ALLOCATOR_OVERHEAD_DIVISOR, Footprint, MEMCACHED_BYTES, MemoryUse, PROCESS_BYTES, footprints,
@@ -16,13 +16,17 @@ use cachewright_servers::value::format_size_rounded;
 use super::memory_overcommitted::{
     group_identical_machines, is_overcommitted, limit_diagnostic, machine_diagnostic, more_memory_help,
 };
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("peak-above-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Hosts | Runtime);
+checks!(Spec(check_hosts), Hosted(check_hosted));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
+fn check_hosted(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_runtime(cx, server));
+}
+
+fn check_hosts(cx: &Context<'_>, model: &Model) {
     let exceeded = footprints(model).into_iter().filter(|footprint| {
         let peak_exceeds_memory = footprint.sum(counted_uses(model, footprint)) > footprint.host_memory.value;
         // Servers without a limit can only raise the peak, so the finding holds with them too.
@@ -39,7 +43,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             format_size_rounded(needed),
             if is_counted(MemoryUse::CopyOnWrite) { " and saving to disk" } else { "" }
         );
-        let mut diagnostic = machine_diagnostic(model, RULE, &footprint, &others, title)
+        let mut diagnostic = machine_diagnostic(model, cx, &footprint, &others, title)
             .help(format!(
                 "lower `maxmemory` by {} in total, or {}",
                 format_size_rounded(needed - available),
@@ -54,7 +58,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             );
             diagnostic = diagnostic.note(note);
         }
-        diagnostics.push(diagnostic);
+        cx.report(diagnostic);
     }
 }
 
@@ -81,11 +85,11 @@ fn deployments_without_write_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str>
 }
 
 /// Only counts what every full server needs, because the write rate is unknown.
-fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_runtime(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let limit = server.runtime.memory_limit?.value;
     let data = server.max_memory()?.value;
     // Only memcached has no config.
-    let overhead = if server.config().is_some() {
+    let overhead = if server.directives().is_some() {
         PROCESS_BYTES + data / ALLOCATOR_OVERHEAD_DIVISOR
     } else {
         MEMCACHED_BYTES
@@ -95,11 +99,7 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     if headroom >= overhead {
         return None;
     }
-    limit_diagnostic(
-        RULE,
-        server,
-        "which leaves too little memory for the process itself within its limit of",
-    )
+    limit_diagnostic(cx, server, "which leaves too little memory for the process itself within its limit of")
 }
 
 #[cfg(test)]

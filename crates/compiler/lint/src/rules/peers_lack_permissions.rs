@@ -6,11 +6,11 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned};
+use cachewright_diagnostic::{Diagnostic, Level, Span, Spanned};
 use cachewright_model::access::{Authentication, HELLO_CHANNEL, authentication, has_unmanaged_users};
 use cachewright_model::peers::{Link, LinkKind, PeerCredentials};
 use cachewright_model::users::{DEFAULT_USER, Permissions};
-use cachewright_model::{Deployment, Model, User};
+use cachewright_model::{Fleet, ServerSet, User};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
 use cachewright_servers::text::acl::AclRule;
@@ -18,9 +18,10 @@ use cachewright_servers::text::acl::AclRule;
 use super::overridden_acl_rule;
 use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_users};
 use crate::failover::{ObstacleKind, ObstacleRule, PeerCommand, PeerTask};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("peers-lack-permissions", group: Security, level: Error, enabled: ByDefault, needs: Links);
+checks!(Fleet(check));
 inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| matches!(kind, ObstacleKind::PeerPermission) });
 
 /// The login of a replica or a sentinel at another node.
@@ -34,15 +35,15 @@ pub(super) struct PeerLogin<'m> {
     is_derived: bool,
 }
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(peer_logins(model).iter().filter_map(check_login));
+fn check(cx: &Context<'_>) {
+    cx.report_all(peer_logins(cx.fleet).iter().filter_map(|item| check_login(cx, item)));
 }
 
 /// The logins whose users are known. Links that log in to the same users in the same way count once.
-pub(super) fn peer_logins(model: &Model) -> Vec<PeerLogin<'_>> {
+pub(super) fn peer_logins<'m>(fleet: &Fleet<'m>) -> Vec<PeerLogin<'m>> {
     let mut seen = BTreeSet::new();
     // The cluster bus has no login.
-    let links = model.links_where(|kind| !matches!(kind, LinkKind::Cluster));
+    let links = fleet.links_where(|kind| !matches!(kind, LinkKind::Cluster));
     let mut logins: Vec<PeerLogin<'_>> = links.into_iter().filter_map(PeerLogin::new).collect();
     logins.retain(|login| seen.insert((std::ptr::from_ref(login.server()), login.user.span, login.tasks)));
     logins
@@ -52,8 +53,8 @@ impl<'m> PeerLogin<'m> {
     /// `None` if the login or the server's users are unknown, or if there is no user to check.
     fn new(link: Link<'m>) -> Option<Self> {
         let PeerCredentials { user, password } = link.credentials()?;
-        let server = link.server.config.deployment;
-        let node = link.server.config.node;
+        let server = link.server.set;
+        let node = link.server.node;
         if has_invalid_users(server)
             || has_unmanaged_users(server, node)
             || link.server.is_unknown(ACL_PUBSUB_DEFAULT)
@@ -78,16 +79,16 @@ impl<'m> PeerLogin<'m> {
         Some(PeerLogin { link, user, tasks, is_derived })
     }
 
-    fn server(&self) -> &'m Deployment {
-        self.link.server.config.deployment
+    fn server(&self) -> &'m ServerSet {
+        self.link.server.set
     }
 
     /// Whether it needs a command that `rule` grants to its user, and that a later ACL rule revokes. `peers-lack-permissions`
     /// reports that case, so `overridden-acl-rule` skips it.
-    pub(super) fn needs_revoked(&self, deployment: &Deployment, user: &User, rule: &AclRule) -> bool {
+    pub(super) fn needs_revoked(&self, set: &ServerSet, user: &User, rule: &AclRule) -> bool {
         let AclRule::Command { allow: true, name, sub } = rule else { return false };
-        let permissions = deployment.permissions(user);
-        let is_same_user = std::ptr::eq(self.server(), deployment) && self.user.value == user.name.value;
+        let permissions = user.permissions();
+        let is_same_user = std::ptr::eq(self.server(), set) && self.user.value == user.name.value;
         if !is_same_user || !permissions.enabled {
             return false;
         }
@@ -100,13 +101,13 @@ impl<'m> PeerLogin<'m> {
     }
 
     /// `problem` completes "logs in as `NAME`, which …".
-    fn diagnostic(&self, span: Span, problem: &str) -> Diagnostic {
+    fn diagnostic(&self, cx: &Context<'_>, span: Span, problem: &str) -> Diagnostic {
         let Link { client, server, kind, .. } = self.link;
         // A link to itself stands for the nodes that have the same file.
-        let is_itself = std::ptr::eq(client.config.node, server.config.node);
+        let is_itself = std::ptr::eq(client.node, server.node);
         let client = if is_itself { "another node".to_owned() } else { client.to_string() };
         let title = format!("on {server}, {client} logs in as `{}`, which {problem}", self.user.value);
-        let mut diagnostic = Diagnostic { owner: server.owner(), ..Diagnostic::new(RULE, span, title) };
+        let mut diagnostic = Diagnostic { owner: server.owner(), ..cx.finding(span, title) };
         if span != self.user.span {
             diagnostic = diagnostic.related(self.user.span, "the login");
         }
@@ -131,17 +132,17 @@ impl<'m> PeerLogin<'m> {
 }
 
 /// Reports a user that does not exist, is disabled, or lacks commands or the sentinels' channel, in this order.
-fn check_login(login: &PeerLogin<'_>) -> Option<Diagnostic> {
-    let deployment = login.server();
+fn check_login(cx: &Context<'_>, login: &PeerLogin<'_>) -> Option<Diagnostic> {
+    let set = login.server();
     let name = login.user.value;
-    let Some(user) = deployment.user(name) else {
+    let Some(user) = set.user(name) else {
         // The built-in default user has all permissions.
         if name == DEFAULT_USER {
             return None;
         }
         return Some(
             login
-                .diagnostic(login.user.span, "does not exist")
+                .diagnostic(cx, login.user.span, "does not exist")
                 .help_for_files("declare the user on every server")
                 .help_for_spec(login.spec_help())
                 .note("the login fails: \"WRONGPASS …\""),
@@ -150,15 +151,15 @@ fn check_login(login: &PeerLogin<'_>) -> Option<Diagnostic> {
     if !user.rules_valid {
         return None;
     }
-    let permissions = deployment.permissions(user);
+    let permissions = user.permissions();
     if !permissions.enabled {
-        return check_disabled(login, user);
+        return check_disabled(cx, login, user);
     }
 
     let is_sentinel = matches!(login.link.kind, LinkKind::Monitoring(_));
     let denied = login.denied_commands(permissions);
     let mut missing: Vec<String> = denied.iter().map(PeerCommand::acl_rule).collect();
-    if is_sentinel && supports_channel_acls(deployment) && !allows_hello_channel(permissions) {
+    if is_sentinel && supports_channel_acls(set) && !allows_hello_channel(permissions) {
         missing.push(format!("&{HELLO_CHANNEL}"));
     }
     if missing.is_empty() {
@@ -166,12 +167,12 @@ fn check_login(login: &PeerLogin<'_>) -> Option<Diagnostic> {
     }
     let problem = format!("lacks {}", abbreviated_quoted_list(&missing));
     // `position` says where to add the missing rules. If a rule revokes them, they only work after that rule.
-    let (diagnostic, position) = match revoking_rule(deployment, user, &denied) {
+    let (diagnostic, position) = match revoking_rule(set, user, &denied) {
         Some(revoking) => {
             let label = format!("`{}` revokes them", format_acl_rule(&revoking.value));
-            (login.diagnostic(revoking.span, &problem).label(label), "after that")
+            (login.diagnostic(cx, revoking.span, &problem).label(label), "after that")
         }
-        None => (login.diagnostic(rules_span(deployment, user), &problem), "to its rules"),
+        None => (login.diagnostic(cx, user.rules_span, &problem), "to its rules"),
     };
     let note = if login.link.kind.is_replication() {
         "servers start anyway, but without `psync` replicas stay empty, and without `replconf` no sentinel finds them"
@@ -188,7 +189,7 @@ fn check_login(login: &PeerLogin<'_>) -> Option<Diagnostic> {
 
 /// Reports a login as a user that is off: either the default user, which cachewright turns off once a spec declares
 /// users, or a user that was turned off by hand.
-fn check_disabled(login: &PeerLogin<'_>, user: &User) -> Option<Diagnostic> {
+fn check_disabled(cx: &Context<'_>, login: &PeerLogin<'_>, user: &User) -> Option<Diagnostic> {
     let name = &user.name.value;
     let diagnostic = if name == DEFAULT_USER && user.derived_from.is_some() {
         // If the login is derived too, `cachewright-model` has already reported that it contradicts the declared users.
@@ -196,13 +197,13 @@ fn check_disabled(login: &PeerLogin<'_>, user: &User) -> Option<Diagnostic> {
             return None;
         }
         login
-            .diagnostic(login.user.span, "is disabled")
+            .diagnostic(cx, login.user.span, "is disabled")
             .related(user.name.span, "with users declared, the default user is off")
             .help(login.spec_help())
     } else {
         let declared = user.rules.first().filter(|rule| rule.value == AclRule::Off).map(|rule| rule.span);
         login
-            .diagnostic(declared.unwrap_or(user.name.span), "is disabled")
+            .diagnostic(cx, declared.unwrap_or(user.name.span), "is disabled")
             .help_for_files(format!("add `on` to the rules of `{name}`, or let them log in as another user"))
             .help_for_spec(format!(
                 "remove `enabled = false` of `{name}`, or let them log in as another user"
@@ -215,14 +216,14 @@ fn check_disabled(login: &PeerLogin<'_>, user: &User) -> Option<Diagnostic> {
 
 /// The rule that revokes a needed command which another rule allows.
 fn revoking_rule<'m>(
-    deployment: &Deployment,
+    set: &ServerSet,
     user: &'m User,
     denied: &[PeerCommand],
 ) -> Option<&'m Spanned<AclRule>> {
     for (index, rule) in user.rules.iter().enumerate() {
         if let AclRule::Command { allow: true, name, .. } = &rule.value
             && denied.iter().any(|needed| name == needed.name)
-            && let Some(revoking) = overridden_acl_rule::cancelling_rule(deployment, user, index)
+            && let Some(revoking) = overridden_acl_rule::cancelling_rule(set, user, index)
         {
             return Some(&user.rules[revoking]);
         }
@@ -230,14 +231,9 @@ fn revoking_rule<'m>(
     None
 }
 
-fn rules_span(deployment: &Deployment, user: &User) -> Span {
-    let spec = deployment.spec.users.get(&user.name);
-    spec.and_then(|spec| spec.value.rules.as_ref()).map_or(user.name.span, |rules| rules.span)
-}
-
 /// ACLs cover channels since 6.2.
-fn supports_channel_acls(deployment: &Deployment) -> bool {
-    deployment.target.engine == Engine::Valkey || deployment.target.versions.first >= Version::new(6, 2, 0)
+fn supports_channel_acls(set: &ServerSet) -> bool {
+    set.target.engine == Engine::Valkey || set.target.versions.first >= Version::new(6, 2, 0)
 }
 
 /// Whether the user may access the channel on which sentinels find each other.

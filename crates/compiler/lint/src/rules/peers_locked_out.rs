@@ -7,36 +7,35 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Level, Rule, Span};
-use cachewright_model::access::{
-    Authentication, authentication, default_user, is_passwordless, refuses_other_hosts,
-};
+use cachewright_diagnostic::{Diagnostic, Fact, Facts, Level, Rule, Span};
+use cachewright_model::access::{Authentication, authentication, default_user, refuses_other_hosts};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{Model, Origin, Topology};
+use cachewright_model::{Fleet, Origin, Topology};
 use cachewright_servers::names::{MASTERAUTH, PROTECTED_MODE, REQUIREPASS};
 
 use crate::access::has_invalid_auth_settings;
 use crate::failover::{ObstacleKind, ObstacleRule};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Links);
+checks!(Fleet(check));
 inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| matches!(kind, ObstacleKind::PeerLogin) });
 
 const SHARED_PASSWORD: &str = "`replication = { password = { env = \"SESSIONS_PASSWORD\" } }`";
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     let mut reported = BTreeSet::new();
-    for link in &model.links() {
-        if has_invalid_auth_settings(link.server.config.deployment) {
+    for link in &cx.fleet.links() {
+        if has_invalid_auth_settings(link.server.set) {
             continue;
         }
-        let Some(diagnostic) = check_protected_mode(model, link).or_else(|| check_password(link)) else {
+        let Some(diagnostic) = check_protected_mode(cx.fleet, link).or_else(|| check_password(link)) else {
             continue;
         };
         // A client that fails on several links is reported for the one that it opens first.
         if reported.insert((diagnostic.owner.clone(), diagnostic.span())) {
-            diagnostics.push(diagnostic);
+            cx.report(diagnostic);
         }
     }
 }
@@ -85,10 +84,10 @@ pub(super) fn broken_link(rule: &'static Rule, link: &Link<'_>, span: Span, reas
 
 /// The declarations of the servers whose protected mode this rule reports: both ends of each refused connection, if
 /// they are in protected mode. Such servers also refuse clients, which has the same fix and needs no second finding.
-pub fn refusing_peers(model: &Model) -> BTreeSet<Span> {
+pub fn refusing_peers(fleet: &Fleet<'_>) -> BTreeSet<Span> {
     let mut declarations = BTreeSet::new();
-    for link in model.links() {
-        if refusal(model, &link).is_some() && !has_invalid_auth_settings(link.server.config.deployment) {
+    for link in fleet.links() {
+        if refusal(fleet, &link).is_some() && !has_invalid_auth_settings(link.server.set) {
             let ends = [link.client, link.server].into_iter().filter(is_protected);
             declarations.extend(ends.map(|end| end.declaration().span));
         }
@@ -99,7 +98,7 @@ pub fn refusing_peers(model: &Model) -> BTreeSet<Span> {
 fn is_protected(end: &LinkEnd<'_>) -> bool {
     // Unlike a server, a sentinel has protected mode off by default.
     let is_off = end.is_sentinel() && end.config.setting(PROTECTED_MODE).is_none();
-    !is_off && refuses_other_hosts(end.config.deployment, end.config.node)
+    !is_off && refuses_other_hosts(end.set, end.node)
 }
 
 /// How sure it is that a server's protected mode refuses a client.
@@ -111,32 +110,32 @@ enum Refusal {
 }
 
 /// Whether protected mode refuses the link. `None` if it does not, or if that is unknown.
-fn refusal(model: &Model, link: &Link<'_>) -> Option<Refusal> {
+fn refusal(fleet: &Fleet<'_>, link: &Link<'_>) -> Option<Refusal> {
     if link.route == Route::MayBeLoopback || !is_protected(&link.server) {
         return None;
     }
-    if model.knowledge.known.has(Fact::ProtectedMode) || link.server.config.span(PROTECTED_MODE).is_some() {
+    if fleet.knowledge.known.has(Fact::ProtectedMode) || link.server.config.span(PROTECTED_MODE).is_some() {
         return Some(Refusal::Certain);
     }
     // The input as a whole does not show the default, but what was read about this one server may.
     let server = link.server.peer()?;
     // Someone else's image may be built with another default.
     let has_custom_image =
-        server.runtime.as_ref().is_some_and(|runtime| runtime.is_container() && runtime.image.is_none());
+        server.runtime().is_some_and(|runtime| runtime.is_container() && runtime.image.is_none());
     let has_known_default = server.knowledge.known.includes(Facts::of(&[Fact::ProtectedMode, Fact::Version]));
     (has_known_default && !has_custom_image).then_some(Refusal::ByDefault)
 }
 
-fn check_protected_mode(model: &Model, link: &Link<'_>) -> Option<Diagnostic> {
-    let refusal = refusal(model, link)?;
-    let deployment = link.server.config.deployment;
+fn check_protected_mode(fleet: &Fleet<'_>, link: &Link<'_>) -> Option<Diagnostic> {
+    let refusal = refusal(fleet, link)?;
+    let set = link.server.set;
     // Point at a handwritten `protected-mode`, or else at the topology, or else at the line that creates the link.
     let span = match link.server.config.setting(PROTECTED_MODE).map(|setting| setting.origin) {
         _ if refusal == Refusal::ByDefault => None,
-        None | Some(Origin::Derived(..)) => deployment.spec.topology.map(|topology| topology.span),
+        None | Some(Origin::Derived(..)) => set.topology_span,
         Some(origin) => origin.span(),
     };
-    let for_sentinels = match deployment.topology {
+    let for_sentinels = match set.topology {
         Topology::Sentinel { .. } => ", and the same in `auth` of the sentinels",
         _ => "",
     };
@@ -168,7 +167,7 @@ fn check_protected_mode(model: &Model, link: &Link<'_>) -> Option<Diagnostic> {
 fn check_password(link: &Link<'_>) -> Option<Diagnostic> {
     let PeerCredentials { user, password } = link.credentials()?;
     let server = link.server;
-    let required = authentication(server.config.deployment, server.config.node);
+    let required = authentication(server.set, server.node);
     let Some(password) = password else {
         let Authentication::Required(span) = required else { return None };
         return Some(missing_password(link, span));
@@ -202,9 +201,9 @@ fn check_password(link: &Link<'_>) -> Option<Diagnostic> {
 fn missing_password(link: &Link<'_>, cause: Span) -> Diagnostic {
     let server = link.server;
     let directive = password_directive(link);
-    let deployment = server.config.deployment;
-    let is_default_off = deployment.declares_users()
-        && default_user(deployment).is_some_and(|user| user.derived_from.is_some());
+    let set = server.set;
+    let is_default_off =
+        set.declares_users() && default_user(set).is_some_and(|user| user.derived_from.is_some());
     let (cause, label) = if is_default_off {
         (cause, "with users declared, the default user is off")
     } else {
@@ -237,9 +236,9 @@ fn password_directive(link: &Link<'_>) -> String {
 
 /// The spans of a user's passwords. `None` if it needs none, or does not exist, which `peers-lack-permissions` reports.
 fn accepted_passwords(server: LinkEnd<'_>, name: &str) -> Option<Vec<Span>> {
-    let deployment = server.config.deployment;
-    match deployment.user(name) {
-        Some(user) if is_passwordless(deployment, user) => None,
+    let set = server.set;
+    match set.user(name) {
+        Some(user) if user.is_open() => None,
         Some(user) => Some(user.passwords.iter().map(|password| password.span).collect()),
         None if name == DEFAULT_USER => Some(vec![server.config.value_span(REQUIREPASS)?]),
         None => None,

@@ -1,16 +1,17 @@
 //! Detects an ACL user who is limited to some keys, but may run commands such as `FLUSHALL` that affect all keys.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::access::Power;
 use cachewright_model::users::Permissions;
-use cachewright_model::{Deployment, Model, User};
+use cachewright_model::{ServerSet, User};
 use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 
 use crate::access::{abbreviated_quoted_list, end_of_rule, handwritten_users, has_invalid_users};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("permissions-beyond-keys", group: Security, level: Warning, enabled: ByDefault, needs: Settings & Users);
+checks!(Servers(check));
 
 /// The groups of commands that affect all keys without naming one, the worst first.
 const BEYOND_KEYS: [Power; 6] = [
@@ -22,14 +23,15 @@ const BEYOND_KEYS: [Power; 6] = [
     Power::Stop,
 ];
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
-        diagnostics.extend(handwritten_users(deployment).filter_map(|user| check_user(deployment, user)));
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if has_invalid_users(set) {
+        return;
     }
+    cx.report_all(handwritten_users(set).filter_map(|user| check_user(cx, set, user)));
 }
 
-fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let permissions = deployment.permissions(user);
+fn check_user(cx: &Context<'_>, set: &ServerSet, user: &User) -> Option<Diagnostic> {
+    let permissions = user.permissions();
     let is_limited_to_key_patterns =
         permissions.all_selectors().all(|selector| !selector.all_keys) && !permissions.root.keys.is_empty();
     if !is_limited_to_key_patterns || !permissions.enabled {
@@ -38,9 +40,7 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
     let commands: Vec<String> = BEYOND_KEYS
         .into_iter()
         .flat_map(|power| power.commands().iter().copied())
-        .filter(|(name, sub)| {
-            permissions.allows(name, *sub) && !has_explicit_rule(deployment, user, name, *sub)
-        })
+        .filter(|(name, sub)| permissions.allows(name, *sub) && !has_explicit_rule(set, user, name, *sub))
         .map(|(name, sub)| sub.map_or_else(|| name.to_owned(), |sub| format!("{name}|{sub}")))
         .collect();
     if commands.is_empty() {
@@ -53,23 +53,24 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
         describe_patterns(permissions),
         abbreviated_quoted_list(&commands)
     );
-    let mut diagnostic = Diagnostic::new(RULE, pattern.span, title)
+    let mut diagnostic = cx
+        .finding(pattern.span, title)
         .label("only limits commands that take keys")
         .help("add `-@dangerous` after the last category in its rules")
         .note("key patterns do not limit commands without a key: these affect all keys");
     // Commands that come later, such as `+role`, stay allowed.
     let category =
         user.rules.iter().rfind(|rule| matches!(rule.value, AclRule::AllCommands | AclRule::Category { .. }));
-    if let Some(end) = category.and_then(|rule| end_of_rule(deployment, user, rule)) {
+    if let Some(end) = category.and_then(|rule| end_of_rule(user, rule)) {
         diagnostic = diagnostic.unsafe_fix(end, " -@dangerous");
     }
-    Some(diagnostic.owned_by(&deployment.name))
+    Some(diagnostic)
 }
 
 /// Whether one of the user's ACL rules names the command, or forbids a category that contains it. Allowing a command by
 /// name is deliberate. A command that is forbidden and then allowed again is reported by `overridden-acl-rule`.
-fn has_explicit_rule(deployment: &Deployment, user: &User, command: &str, sub: Option<&str>) -> bool {
-    let target = deployment.target;
+fn has_explicit_rule(set: &ServerSet, user: &User, command: &str, sub: Option<&str>) -> bool {
+    let target = set.target;
     let facts = acl::command(target, command, sub)
         .or_else(|| acl::command(target, command, None))
         .and_then(|command| command.at(target.versions.first));

@@ -2,44 +2,45 @@
 //!
 //! A [`Link`] is a connection that one server or sentinel (its `client`) opens to another (its `server`).
 
+use cachewright_model::ServerConfig;
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::peers::{Link, LinkKind, Route};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
 
 use crate::nodes::is_set_anywhere;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("plaintext-links", group: Security, level: Warning, enabled: ByDefault, needs: Links);
+checks!(Fleet(check));
 
 /// From this version on, a node announces its TLS port even if its bus has no TLS. Older ones announce `port`, also if
 /// that is 0.
 const TWO_CLUSTER_PORTS_SINCE: Version = Version::new(7, 2, 0);
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if !is_set_anywhere(model, TLS_PORT) {
+fn check(cx: &Context<'_>) {
+    if !is_set_anywhere(cx.fleet, TLS_PORT) {
         return;
     }
     let mut reported = BTreeSet::new();
-    for diagnostic in model.links().iter().filter_map(check_link) {
+    for diagnostic in cx.fleet.links().iter().filter_map(|link| check_link(cx, link)) {
         if reported.insert((diagnostic.owner.clone(), diagnostic.span())) {
-            diagnostics.push(diagnostic);
+            cx.report(diagnostic);
         }
     }
 }
 
 /// Whether a cluster node has only a TLS port for clients, and a bus without TLS that works all the same.
-pub(super) fn is_plain_bus_beside_tls(server: EffectiveConfig<'_>) -> bool {
-    server.deployment.target.versions.first >= TWO_CLUSTER_PORTS_SINCE
-        && server.number(PORT) == Some(0)
-        && server.bool_equals(TLS_CLUSTER, false)
+pub(super) fn is_plain_bus_beside_tls(config: &ServerConfig) -> bool {
+    config.target.versions.first >= TWO_CLUSTER_PORTS_SINCE
+        && config.number(PORT) == Some(0)
+        && config.bool_equals(TLS_CLUSTER, false)
 }
 
 /// Reports a link between machines that uses plain text, although its server also has a TLS port.
-fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_link(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     let Link { client, server, .. } = link;
     let is_bus = match link.kind {
         LinkKind::Replication | LinkKind::LikelyReplication => false,
@@ -62,9 +63,10 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
     }
 
     // In a spec, the key `key` of the `tls` table sets the directive `switch`. `flag` is its value, if it is written.
-    let table = client.config.deployment.spec.tls.as_ref();
+
     let key = if is_bus { "cluster-bus" } else { "replication" };
-    let flag = table.and_then(|tls| if is_bus { tls.cluster_bus } else { tls.replication });
+    let flag =
+        client.set.tls.and_then(|tls| if is_bus { tls.plain_bus_span } else { tls.plain_replication_span });
     let (action, note) = if is_bus {
         (
             "connects to its cluster bus",
@@ -78,10 +80,11 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
         _ => format!("{server} has TLS, but {client} {action} in plain text"),
     };
     // Point at the key if it turns TLS off, or else at the directive, or else at the line that creates the link.
-    let diagnostic = match flag.filter(|flag| !flag.value) {
-        Some(flag) => Diagnostic::new(RULE, flag.span, title)
+    let diagnostic = match flag {
+        Some(flag) => cx
+            .finding(flag, title)
             .help(format!("remove `{key} = false`: the default is `true`"))
-            .unsafe_fix(flag.span, "true"),
+            .unsafe_fix(flag, "true"),
         None => {
             let help = match link.written_port {
                 Some(_) => {
@@ -89,13 +92,13 @@ fn check_link(link: &Link<'_>) -> Option<Diagnostic> {
                 }
                 None => format!("turn on `{switch}` on all nodes"),
             };
-            let tls_line = server.config.setting_or_node_span(TLS_PORT);
+            let tls_line = server.setting_or_node_span(TLS_PORT);
             match (client.config.span(switch), link.kind) {
                 // The finding about the cluster bus already points at `link.span`, and each span is only reported once.
-                (None, LinkKind::LikelyReplication) => Diagnostic::new(RULE, tls_line, title).help(help),
-                (span, _) => Diagnostic::new(RULE, span.unwrap_or(link.span), title)
-                    .related(tls_line, "the TLS port")
-                    .help(help),
+                (None, LinkKind::LikelyReplication) => cx.finding(tls_line, title).help(help),
+                (span, _) => {
+                    cx.finding(span.unwrap_or(link.span), title).related(tls_line, "the TLS port").help(help)
+                }
             }
         }
     };

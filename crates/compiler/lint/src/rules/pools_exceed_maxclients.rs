@@ -1,12 +1,13 @@
 //! Detects client connection pools that together can exceed `maxclients`.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
-use cachewright_model::{Deployment, Model, ReadConfig};
+use cachewright_diagnostic::{Diagnostic, Spanned};
+use cachewright_model::{Deployment, Model};
 use cachewright_servers::names::MAXCLIENTS;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("pools-exceed-maxclients", group: Keyspaces, level: Error, enabled: ByDefault, needs: Intent);
+checks!(Spec(check));
 
 /// Headroom for replicas, sentinels, monitoring and administrators.
 const RESERVED_CONNECTIONS: i128 = 10;
@@ -24,16 +25,16 @@ impl Pools<'_> {
     }
 }
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.servers().filter_map(check_deployment));
+fn check(cx: &Context<'_>, model: &Model) {
+    cx.report_all(model.servers().filter_map(|item| check_deployment(cx, item)));
 }
 
-fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
+fn check_deployment(cx: &Context<'_>, deployment: &Deployment) -> Option<Diagnostic> {
     let all_pools = pools_by_user(deployment);
     let largest = all_pools.iter().max_by_key(|pools| pools.connections())?;
     let pooled: i128 = all_pools.iter().map(Pools::connections).sum();
     let needed = pooled + RESERVED_CONNECTIONS + i128::from(deployment.cluster_bus_connections());
-    let limit = deployment.configs().filter_map(|node| node.number(MAXCLIENTS)).min()?;
+    let limit = deployment.servers().filter_map(|node| node.config.number(MAXCLIENTS)).min()?;
     if needed <= limit {
         return None;
     }
@@ -42,7 +43,8 @@ fn check_deployment(deployment: &Deployment) -> Option<Diagnostic> {
         "pools can open {pooled} connections to `{}`, and `maxclients` is {limit}",
         deployment.name.value
     );
-    let mut diagnostic = Diagnostic::new(RULE, largest.user.span, title)
+    let mut diagnostic = cx
+        .finding(largest.user.span, title)
         .help(format!("lower `pool-size`, or raise `maxclients` to at least {needed}"))
         .owned_by(&deployment.name);
     for Pools { user, processes, size } in &all_pools {

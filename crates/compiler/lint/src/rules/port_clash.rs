@@ -4,18 +4,21 @@
 //! publish are compared separately. A [`Peer`] is an existing server, which was read from its own files and not from a
 //! spec.
 
+use cachewright_model::Doubt;
+use cachewright_model::Setting;
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, builtin, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Level, Span, builtin, quoted_list};
 use cachewright_model::peers::{Network, Peer};
 use cachewright_model::runtime::{PortScope, PublishedPort};
-use cachewright_model::{Deployment, HostId, Model, Node, ReadConfig};
+use cachewright_model::{Fleet, HostId, Node, ServerSet};
 use cachewright_servers::names::{CLUSTER_PORT, PORT, TLS_CLUSTER, TLS_PORT, UDP_PORT};
 use cachewright_servers::value::BUS_PORT_OFFSET;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!(builtin::PORT_CLASH);
+checks!(Fleet(check));
 
 /// A port that a server wants to listen on. The first three fields identify the port, so sorting puts clashing claims
 /// next to each other.
@@ -51,16 +54,16 @@ enum PortUse {
     Udp,
 }
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     let mut claims: Vec<PortClaim<'_>> = Vec::new();
-    for servers in model.servers_and_sentinels() {
+    for servers in cx.fleet.servers_and_sentinels() {
         for node in &servers.nodes {
-            claims.extend(server_claims(model, servers, node));
+            claims.extend(server_claims(cx.fleet, servers, node));
         }
     }
-    for memcached in model.memcached() {
+    for memcached in cx.fleet.memcached() {
         for node in &memcached.nodes {
-            claims.extend(memcached_claims(model, memcached, node));
+            claims.extend(memcached_claims(cx.fleet, memcached, node));
         }
     }
     claims.sort();
@@ -74,17 +77,17 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     for clash in clashes.values() {
         if let Some(((first, other), further_clashes)) = clash.split_first() {
-            diagnostics.push(diagnostic(model, *first, *other, further_clashes));
+            cx.report(diagnostic(cx, *first, *other, further_clashes));
         }
     }
-    check_published(model, diagnostics);
+    check_published(cx);
 }
 
 /// Reports two containers of one project that publish the same port on their machine.
-fn check_published(model: &Model, diagnostics: &mut Diagnostics) {
+fn check_published(cx: &Context<'_>) {
     let mut claims: BTreeMap<_, Vec<(&Peer, &PublishedPort)>> = BTreeMap::new();
-    for peer in model.peers.iter().filter(|peer| peer.has_own_network()) {
-        let Some(runtime) = &peer.runtime else { continue };
+    for peer in cx.fleet.peers.iter().filter(|peer| peer.has_own_network()) {
+        let Some(runtime) = &peer.runtime() else { continue };
         // Containers that may run on different machines, or not at the same time, need not clash.
         if !runtime.is_on_one_machine() || runtime.may_run_apart {
             continue;
@@ -100,45 +103,45 @@ fn check_published(model: &Model, diagnostics: &mut Diagnostics) {
             if let Some((other, other_port)) = clash {
                 let title =
                     format!("`{}` and `{}` both publish port {number}", other.name.value, peer.name.value);
-                let mut diagnostic = Diagnostic::new(RULE, port.span, title);
+                let mut diagnostic = cx.finding(port.span, title);
                 // A YAML anchor can give both the same line.
                 if other_port.span != port.span {
                     diagnostic =
                         diagnostic.related(other_port.span, format!("the port of `{}`", other.name.value));
                 }
-                diagnostics.push(diagnostic.help("publish another port for one of them"));
+                cx.report(diagnostic.help("publish another port for one of them"));
             }
             earlier.push((peer, port));
         }
     }
 }
 
-fn server_claims<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) -> Vec<PortClaim<'m>> {
-    if servers.has_invalid(&[PORT, TLS_PORT, TLS_CLUSTER, CLUSTER_PORT]) {
+fn server_claims<'m>(fleet: &Fleet<'m>, servers: &'m ServerSet, node: &'m Node) -> Vec<PortClaim<'m>> {
+    if servers.is_unknown(&[PORT, TLS_PORT, TLS_CLUSTER, CLUSTER_PORT]) {
         return Vec::new();
     }
-    let config = servers.config_for(node);
+    let config = servers.server(node);
     let claim = |purpose, port, setting| PortClaim {
-        machine: model.machine_address(node.host),
+        machine: fleet.machine_address(node.host),
         udp: false,
         port,
         span: config.setting_or_node_span(setting),
         node_span: node.span,
-        owner: if model.peers.declares(node) { &node.id.0 } else { &servers.name.value },
+        owner: if fleet.peers.declares(node) { &node.id.0 } else { &servers.name.value },
         host: node.host,
         purpose,
     };
     let main_use = if servers.is_server() { PortUse::Clients } else { PortUse::Sentinel };
-    let port = config.configured_integer(PORT).unwrap_or(i128::from(node.port));
-    let tls_port = config.configured_integer(TLS_PORT).unwrap_or(0);
+    let port = config.config.configured_integer(PORT).unwrap_or(i128::from(node.port));
+    let tls_port = config.config.configured_integer(TLS_PORT).unwrap_or(0);
     let mut claims = vec![claim(main_use, port, PORT), claim(PortUse::Tls, tls_port, TLS_PORT)];
 
     if servers.in_cluster() {
-        let explicit_port = config.configured_integer(CLUSTER_PORT).unwrap_or(0);
+        let explicit_port = config.config.configured_integer(CLUSTER_PORT).unwrap_or(0);
         // Without `cluster-port`, the bus is at a fixed offset from the client port of the same protocol, even if
         // that is 0.
         let (base, setting) =
-            if config.bool_equals(TLS_CLUSTER, true) { (tls_port, TLS_PORT) } else { (port, PORT) };
+            if config.config.bool_equals(TLS_CLUSTER, true) { (tls_port, TLS_PORT) } else { (port, PORT) };
         if explicit_port != 0 {
             claims.push(claim(PortUse::ExplicitBus, explicit_port, CLUSTER_PORT));
         } else if base != 0 || tls_port != 0 {
@@ -150,16 +153,16 @@ fn server_claims<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) 
     claims
 }
 
-fn memcached_claims<'m>(model: &'m Model, memcached: &'m Deployment, node: &'m Node) -> Vec<PortClaim<'m>> {
-    if memcached.invalid_settings.iter().any(|name| matches!(name.as_str(), PORT | UDP_PORT)) {
+fn memcached_claims<'m>(fleet: &Fleet<'m>, memcached: &'m ServerSet, node: &'m Node) -> Vec<PortClaim<'m>> {
+    if [PORT, UDP_PORT].iter().any(|name| memcached.doubts.about(name) >= Some(Doubt::Invalid)) {
         return Vec::new();
     }
-    let udp_port = node.overrides.get(UDP_PORT).and_then(|option| option.first_arg()?.parse::<i128>().ok());
+    let udp_port = node.config.setting(UDP_PORT).and_then(Setting::number);
     let claim = |purpose, port, name| PortClaim {
-        machine: model.machine_address(node.host),
+        machine: fleet.machine_address(node.host),
         udp: purpose == PortUse::Udp,
         port,
-        span: node.overrides.get(name).and_then(|option| option.origin.span()).unwrap_or(node.span),
+        span: node.config.settings.own.get(name).and_then(|option| option.origin.span()).unwrap_or(node.span),
         node_span: node.span,
         owner: &memcached.name.value,
         host: node.host,
@@ -174,17 +177,17 @@ fn memcached_claims<'m>(model: &'m Model, memcached: &'m Deployment, node: &'m N
 /// The finding for the clash of `first` and `other`. `further_clashes` are between the same two owners, and only add
 /// their hosts to a note.
 fn diagnostic(
-    model: &Model,
+    cx: &Context<'_>,
     first: PortClaim<'_>,
     other: PortClaim<'_>,
     further_clashes: &[(PortClaim<'_>, PortClaim<'_>)],
 ) -> Diagnostic {
-    let other_host = &model.host(other.host).name.value;
-    let first_host = &model.host(first.host).name.value;
+    let other_host = &cx.fleet.host(other.host).name.value;
+    let first_host = &cx.fleet.host(first.host).name.value;
     let noun = if first.udp { "UDP port" } else { "port" };
     // The host of an existing server is a description, such as "their pod", so it gets no backticks. Each such server
     // has a host of its own, so the same host means the same server.
-    let peer = model.peers.iter().find(|peer| peer.name.span == other.node_span);
+    let peer = cx.fleet.peers.iter().find(|peer| peer.name.span == other.node_span);
     let place = if peer.is_some() { other_host.clone() } else { format!("`{other_host}`") };
     let is_one_server = peer.is_some() && first.host == other.host;
     let title = if is_one_server {
@@ -198,9 +201,9 @@ fn diagnostic(
     // If one line sets the port of both, point at the nodes instead.
     let (span, related) =
         if first.span == other.span { (other.node_span, first.node_span) } else { (other.span, first.span) };
-    let mut diagnostic = Diagnostic::new(RULE, span, title).owned_by(other.owner);
+    let mut diagnostic = cx.finding(span, title).owned_by(other.owner);
     let mut clashing =
-        model.peers.iter().filter(|peer| [first.node_span, other.node_span].contains(&peer.name.span));
+        cx.fleet.peers.iter().filter(|peer| [first.node_span, other.node_span].contains(&peer.name.span));
     if !is_one_server && clashing.any(may_avoid_clash) {
         diagnostic.level = Level::Warning;
     }
@@ -211,13 +214,13 @@ fn diagnostic(
     }
     if other_host != first_host {
         diagnostic = diagnostic.related(
-            model.host(first.host).address.span,
+            cx.fleet.host(first.host).address.span,
             format!("`{first_host}` and `{other_host}` are one machine, {}", first.machine),
         );
     }
 
     let mut hosts: Vec<&str> =
-        further_clashes.iter().map(|(_, other)| model.host(other.host).name.value.as_str()).collect();
+        further_clashes.iter().map(|(_, other)| cx.fleet.host(other.host).name.value.as_str()).collect();
     hosts.sort_unstable();
     hosts.dedup();
     hosts.retain(|host| host != other_host);
@@ -232,7 +235,7 @@ fn may_avoid_clash(peer: &Peer) -> bool {
     match peer.network() {
         // Flags may override a file.
         Network::Unknown => true,
-        Network::DockerHost => peer.runtime.as_ref().is_some_and(|runtime| runtime.may_run_apart),
+        Network::DockerHost => peer.runtime().is_some_and(|runtime| runtime.may_run_apart),
         _ => false,
     }
 }

@@ -1,19 +1,19 @@
 //! Detects a health check that sends no password to a server that needs one.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::runtime::{ProbeAction, ProbeKind};
 
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("probe-without-login", group: Operations, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_server(cx, server));
 }
 
-fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     if server.requires_login() != Some(true) {
         return None;
     }
@@ -33,19 +33,15 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (probe, checks_reply) = relevant.max_by_key(|(_, checks_reply)| *checks_reply)?;
     let help = "set the variable `REDISCLI_AUTH` to the password";
     let diagnostic = if checks_reply {
-        Diagnostic::new(
-            RULE,
-            probe.span,
-            format!("the {} of {server} always fails: it does not log in", probe.kind),
-        )
-        .help(help)
-        .note(probe.kind.effect_of_failure())
+        cx.finding(probe.span, format!("the {} of {server} always fails: it does not log in", probe.kind))
+            .help(help)
+            .note(probe.kind.effect_of_failure())
     } else {
         let title = format!(
             "the {} of {server} does not log in, and treats the error \"NOAUTH\" as success",
             probe.kind
         );
-        Diagnostic::new(RULE, probe.span, title)
+        cx.finding(probe.span, title)
             .help(format!("{help}, and check the reply, for example with `ping | grep PONG` in a shell"))
             .note("the client exits with 0 after an error reply, so a server that is still loading counts as ready")
     };

@@ -1,41 +1,42 @@
 //! Detects servers on a public address: Redis and Valkey without TLS, and memcached without authentication.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span, Spanned};
+use crate::access::has_unknown_tls;
+use cachewright_diagnostic::{Diagnostic, Level, Span, Spanned};
+use cachewright_model::Part;
 use cachewright_model::access::{
     Authentication, Reachability, address_reachability, authentication, default_user, is_harmless,
     node_reachability, protected_mode_applies,
 };
-use cachewright_model::{Deployment, Model, Node, ReadConfig, SettingValue};
+use cachewright_model::{ConfigValue, Fleet, Node, ServerSet};
 use cachewright_servers::names::{BIND, LISTEN, PORT};
 use cachewright_servers::value::Value;
 
 use crate::access::has_invalid_auth_settings;
-use crate::memcached::MemcachedServer;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("public-plaintext", group: Security, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| !has_invalid_auth_settings(deployment)) {
-        diagnostics.extend(check_redis(model, deployment));
+fn check(cx: &Context<'_>) {
+    for set in cx.fleet.servers().filter(|set| !has_invalid_auth_settings(set)) {
+        cx.report_all(check_redis(cx, set));
     }
-    for deployment in model.memcached() {
-        diagnostics.extend(check_memcached(model, deployment));
+    for set in cx.fleet.memcached() {
+        cx.report_all(check_memcached(cx, set));
     }
 }
 
-fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_redis(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
     // The spec asks for TLS, but the build lacks it, which `incomplete-tls` reports.
-    let tls_unsupported = deployment.spec.tls.is_some() && deployment.tls.is_none();
-    let port_and_tls_are_valid =
-        !deployment.invalid_settings.iter().any(|name| name == PORT || name.starts_with("tls"));
-    let node = deployment.nodes.iter().find(|node| takes_logins_in_public(model, deployment, node))?;
+    let tls_unsupported = set.lacks(&[Part::Tls]);
+    let port_and_tls_are_valid = !set.is_unknown(&[PORT]) && !has_unknown_tls(set);
+    let node = set.nodes.iter().find(|node| takes_logins_in_public(cx.fleet, set, node))?;
     if tls_unsupported || !port_and_tls_are_valid {
         return None;
     }
-    let name = &deployment.name.value;
-    let config = deployment.config_for(node);
-    let bound: Vec<_> = match config.value(BIND) {
+    let name = &set.name.value;
+    let config = set.server(node);
+    let bound: Vec<_> = match config.config.value(BIND) {
         Some(Value::Addresses(addresses)) => {
             addresses.iter().map(|bytes| String::from_utf8_lossy(bytes)).collect()
         }
@@ -43,11 +44,11 @@ fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
     };
     // In `bind`, a leading `-` marks an address as optional.
     let bound = bound.iter().map(|address| address.trim_start_matches('-'));
-    let address = public_address(model, node, bound, config.span(BIND))?;
+    let address = public_address(cx.fleet, node, bound, config.config.span(BIND))?;
     let title = format!("`{name}` uses plain text on the internet: `{}` is a public address", address.value);
     Some(
-        Diagnostic::new(RULE, address.span, title)
-            .related(deployment.name.span, format!("`{}` runs on this host", node.id))
+        cx.finding(address.span, title)
+            .related(set.name.span, format!("`{}` runs on this host", node.id))
             .help_for_files("turn on TLS with `tls-port` and, once all clients use it, set `port 0`; or use a private address")
             .help_for_spec("add a `tls` table without `port`, so that no plain-text port is open, or use a private address")
             .note("AUTH and HELLO send passwords unencrypted")
@@ -56,36 +57,37 @@ fn check_redis(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
 }
 
 /// Whether clients log in to a node through a plain-text port on the internet.
-fn takes_logins_in_public(model: &Model, deployment: &Deployment, node: &Node) -> bool {
-    let port = deployment.setting(node, PORT).map(|setting| &setting.value);
-    let has_plaintext_port = port != Some(&SettingValue::Value(Value::Integer(0)));
-    let is_public =
-        node_reachability(model, &deployment.shared_settings, node) == Some(Reachability::Internet);
+fn takes_logins_in_public(fleet: &Fleet<'_>, set: &ServerSet, node: &Node) -> bool {
+    let port = node.config.setting(PORT).map(|setting| &setting.value);
+    let has_plaintext_port = port != Some(&ConfigValue::Known(Value::Integer(0)));
+    let is_public = node_reachability(fleet.host(node.host), &node.config) == Some(Reachability::Internet);
     if !has_plaintext_port || !is_public {
         return false;
     }
-    if authentication(deployment, node) != Authentication::NotRequired {
+    if authentication(set, node) != Authentication::NotRequired {
         return true;
     }
     // The default user needs no password. Such a server is usually in protected mode, or reported by `open-server`. But
     // if that user can do nothing of use, clients still log in as other users.
-    let is_default_harmless =
-        default_user(deployment).is_some_and(|user| is_harmless(deployment.permissions(user)));
-    is_default_harmless && !protected_mode_applies(deployment, node)
+    let is_default_harmless = default_user(set).is_some_and(|user| is_harmless(user.permissions()));
+    is_default_harmless && !protected_mode_applies(set, node)
 }
 
-fn check_memcached(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let servers = deployment.nodes.iter().map(|node| MemcachedServer { deployment, node });
+fn check_memcached(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
+    let servers = set.nodes.iter().map(|node| set.server(node));
     let mut open = servers.filter(|server| server.requires_authentication() == Some(false));
-    let server = open.find(|server| server.reachability(model) == Some(Reachability::Internet))?;
-    let name = &deployment.name.value;
+    let server = open.find(|server| {
+        server.memcached_reachability(cx.fleet.host(server.host())) == Some(Reachability::Internet)
+    })?;
+    let name = &set.name.value;
     let node = server.node;
-    let listen = server.option(LISTEN).map(|listen| server.span(listen));
-    let address = public_address(model, node, server.addresses(), listen)?;
+    let listen = server.option(LISTEN).map(|listen| server.span_of(listen));
+    let address = public_address(cx.fleet, node, server.addresses(), listen)?;
     let title = format!("`{name}` is open to the internet without a login");
-    let mut diagnostic = Diagnostic::new(RULE, address.span, title)
+    let mut diagnostic = cx
+        .finding(address.span, title)
         .label("a public address")
-        .related(deployment.name.span, format!("`{}` runs on this host", node.id))
+        .related(set.name.span, format!("`{}` runs on this host", node.id))
         .help("use a private address, or require client certificates (`enable-ssl`, `ssl_verify_mode = 2`)")
         .note("anyone can read, replace and flush everything")
         .owned_by(name);
@@ -95,13 +97,13 @@ fn check_memcached(model: &Model, deployment: &Deployment) -> Option<Diagnostic>
 
 /// The address of a node's host if that is public, or else the first public one that is listed at `listed_at`.
 fn public_address<'a>(
-    model: &Model,
+    fleet: &Fleet<'_>,
     node: &Node,
     mut listed: impl Iterator<Item = &'a str>,
     listed_at: Option<Span>,
 ) -> Option<Spanned<String>> {
     let is_public = |address: &str| address_reachability(address) == Reachability::Internet;
-    let host = &model.host(node.host).address;
+    let host = &fleet.host(node.host).address;
     if is_public(host) {
         return Some(host.clone());
     }

@@ -1,25 +1,25 @@
 //! Detects a Sentinel quorum of 1, with which one sentinel's network problem fails over a healthy primary.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, pluralize};
-use cachewright_model::Model;
+use cachewright_diagnostic::pluralize;
 
 use crate::failover::{MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("quorum-of-one", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, monitor, sentinel_set) in monitored_deployments(model) {
+fn check(cx: &Context<'_>) {
+    for (set, monitor, sentinel_set) in monitored_deployments(cx.fleet) {
         let sentinels = sentinel_count(sentinel_set);
         // `few-sentinels` reports sentinel sets with fewer than three members.
         if monitor.quorum.value != 1 || sentinels < MIN_SENTINELS {
             continue;
         }
-        let name = &deployment.name.value;
+        let name = &set.name.value;
         let recommended = majority(sentinels);
         let title = format!("a single sentinel can replace a healthy primary of `{name}`: the quorum is 1");
-        diagnostics.push(
-            Diagnostic::new(RULE, monitor.quorum.span, title)
+        cx.report(
+            cx.finding(monitor.quorum.span, title)
                 .related(sentinel_hosts_span(sentinel_set), pluralize(sentinels, "sentinel"))
                 .help(format!("write `{recommended}`, a majority"))
                 .note("the others vote for the failover even if they can reach the primary; seen on Redis 6.0, 7.0 and Valkey 9.1")

@@ -2,38 +2,37 @@
 
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
+use cachewright_diagnostic::{Diagnostic, Level};
 use cachewright_model::runtime::Runtime;
-use cachewright_model::{Model, ReadConfig};
 use cachewright_servers::names::{
     APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, LOGFILE, REPL_DISKLESS_LOAD, UNIXSOCKET,
 };
 
-use crate::rule;
-use crate::runtime::{HostedServer, Program};
+use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("read-only-storage", group: Durability, level: Error, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let Some(server) = HostedServer::new(model) else { return };
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
     if server.runtime.has_known_mounts() {
-        let found = check_sentinel_file(&server)
-            .or_else(|| check_data_dir(&server))
-            .or_else(|| check_output(&server, LOGFILE))
-            .or_else(|| check_output(&server, UNIXSOCKET));
-        diagnostics.extend(found);
+        let found = check_sentinel_file(cx, server)
+            .or_else(|| check_data_dir(cx, server))
+            .or_else(|| check_output(cx, &server, LOGFILE))
+            .or_else(|| check_output(cx, &server, UNIXSOCKET));
+        cx.report_all(found);
     }
 }
 
-fn check_sentinel_file(server: &HostedServer<'_>) -> Option<Diagnostic> {
-    if !matches!(server.program, Program::Sentinel(_)) {
+fn check_sentinel_file(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
+    if !server.set.is_sentinel() {
         return None;
     }
     let file = server.runtime.config_file.as_ref()?;
     let title =
         format!("{server} does not start: a sentinel must write to {}, which is read-only", file.display());
-    let diagnostic =
-        if_read_only(server.runtime, file, title).or_else(|| check_single_file_mount(server, file))?;
+    let diagnostic = if_read_only(cx, server.runtime, file, title)
+        .or_else(|| check_single_file_mount(cx, server, file))?;
     Some(
         diagnostic.help(
             "before the first start, copy the file to a writable volume, and run the sentinel on the copy",
@@ -42,17 +41,18 @@ fn check_sentinel_file(server: &HostedServer<'_>) -> Option<Diagnostic> {
 }
 
 /// A sentinel saves its state by replacing its file, which fails if the file itself is a mount point.
-fn check_single_file_mount(server: &HostedServer<'_>, file: &Path) -> Option<Diagnostic> {
+fn check_single_file_mount(cx: &Context<'_>, server: &HostedServer<'_>, file: &Path) -> Option<Diagnostic> {
     let mount = server.runtime.mount_containing(file).filter(|mount| mount.path == file)?;
     let title = format!("{server} cannot save its state: a file that is mounted alone cannot be replaced");
-    let diagnostic = Diagnostic::new(RULE, mount.span, title)
+    let diagnostic = cx
+        .finding(mount.span, title)
         .note("it logs \"Device or resource busy\", and forgets every failover when it restarts");
     Some(Diagnostic { level: Level::Warning, ..diagnostic })
 }
 
 /// Reports a read-only data directory if the server writes there: at startup (the append-only file or the cluster's
 /// node file), for a sync as a replica, or for snapshots.
-fn check_data_dir(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_data_dir(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let config = server.redis()?;
     let dir = server.data_dir()?;
     let has_node_file_here = config.bool_equals(CLUSTER_ENABLED, true)
@@ -64,7 +64,7 @@ fn check_data_dir(server: &HostedServer<'_>) -> Option<Diagnostic> {
     }
     let title = format!("{server} cannot save its data: {} is read-only", dir.display());
     let mut diagnostic =
-        if_read_only(server.runtime, &dir, title)?.help("make it writable, or mount a volume there");
+        if_read_only(cx, server.runtime, &dir, title)?.help("make it writable, or mount a volume there");
     if syncs_to_disk && !writes_at_start {
         diagnostic =
             diagnostic.note("a replica writes the data of its primary to a file first, so it never syncs");
@@ -78,21 +78,21 @@ fn check_data_dir(server: &HostedServer<'_>) -> Option<Diagnostic> {
 }
 
 /// Reports a `logfile` or `unixsocket` at a read-only path.
-fn check_output(server: &HostedServer<'_>, directive: &str) -> Option<Diagnostic> {
-    let path = Path::new(server.config()?.text(directive)?);
+fn check_output(cx: &Context<'_>, server: &HostedServer<'_>, directive: &str) -> Option<Diagnostic> {
+    let path = Path::new(server.directives()?.text(directive)?);
     let title = format!("{server} cannot create its `{directive}`: {} is read-only", path.display());
-    Some(if_read_only(server.runtime, path, title)?.help("use a path on a writable volume"))
+    Some(if_read_only(cx, server.runtime, path, title)?.help("use a path on a writable volume"))
 }
 
 /// If `path` is read-only, a diagnostic that points at the mount or setting that makes it so.
-fn if_read_only(runtime: &Runtime, path: &Path, title: String) -> Option<Diagnostic> {
+fn if_read_only(cx: &Context<'_>, runtime: &Runtime, path: &Path, title: String) -> Option<Diagnostic> {
     if let Some(mount) = runtime.mount_containing(path) {
         if !mount.is_read_only {
             return None;
         }
         // A drop-in on the host may add writable paths to a unit.
         let level = if runtime.is_container() { RULE.level } else { Level::Warning };
-        return Some(Diagnostic { level, ..Diagnostic::new(RULE, mount.span, title) });
+        return Some(Diagnostic { level, ..cx.finding(mount.span, title) });
     }
     let root = runtime.read_only_root?;
     // Kubernetes leaves an image's `VOLUME` to the container runtime, and containerd makes it writable.
@@ -106,5 +106,5 @@ fn if_read_only(runtime: &Runtime, path: &Path, title: String) -> Option<Diagnos
         return None;
     }
     // Only a warning: Podman and systemd add writable directories of their own.
-    Some(Diagnostic { level: Level::Warning, ..Diagnostic::new(RULE, root, title) })
+    Some(Diagnostic { level: Level::Warning, ..cx.finding(root, title) })
 }

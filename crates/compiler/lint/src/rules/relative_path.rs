@@ -1,25 +1,26 @@
 //! Detects relative paths in `include`, `loadmodule` and (before 7.0) `logfile`, which resolve against an unexpected
 //! directory, and plain files that leave their data directory to whoever starts the server.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, Span};
-use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, SettingValue};
+use cachewright_diagnostic::{Diagnostic, Level, Span};
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{APPENDONLY, DIR, INCLUDE, LOADMODULE, LOGFILE};
 use cachewright_servers::value::Value;
 
 use super::log_file_called_stdout::stream_logfile_span;
 use crate::nodes::{describe_nodes, group_by_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("relative-path", group: Operations, level: Warning, enabled: ByDefault, needs: Rendered);
+checks!(Fleet(check));
 
 /// Since this version, the path of the log file is relative to the data directory.
 const LOG_IN_DATA_DIR_SINCE: Version = Version::new(7, 0, 0);
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(model.servers().filter_map(|servers| check_data_dir(model, servers)));
+fn check(cx: &Context<'_>) {
+    cx.report_all(cx.fleet.servers().filter_map(|servers| check_data_dir(cx, servers)));
     // With plain files, the user chooses where a server starts.
-    for servers in model.servers_and_sentinels().filter(|servers| !servers.platform().has_plain_files()) {
+    for servers in cx.fleet.servers_and_sentinels().filter(|servers| !servers.platform.has_plain_files()) {
         // `unchecked-include` does not report relative paths, because this rule does.
         let mut names = vec![INCLUDE, LOADMODULE];
         if servers.target.versions.first < LOG_IN_DATA_DIR_SINCE {
@@ -30,8 +31,9 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 let Some(path) = nodes.first().and_then(|server| first_relative_path(server, name)) else {
                     continue;
                 };
-                diagnostics
-                    .push(diagnostic(name, &path, &describe_nodes(&nodes), span).owned_by(servers.owner()));
+                cx.report(
+                    diagnostic(cx, name, &path, &describe_nodes(&nodes), span).owned_by(servers.owner()),
+                );
             }
         }
     }
@@ -39,38 +41,38 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 
 /// Reports servers on other machines that write files, but have no absolute `dir`. Only plain files can lack one. On
 /// loopback, someone starts the server by hand, in a directory of their choice.
-fn check_data_dir(model: &Model, servers: &Deployment) -> Option<Diagnostic> {
-    if !servers.platform().has_plain_files() || servers.has_invalid(&["config", "profiles", "data-dir", DIR])
-    {
+fn check_data_dir(cx: &Context<'_>, servers: &ServerSet) -> Option<Diagnostic> {
+    if !servers.platform.has_plain_files() || servers.is_unknown(&[DIR]) {
         return None;
     }
-    let server = servers.configs().find(|server| {
+    let server = servers.servers().find(|server| {
         // A replica saves what it gets in a full sync, and a cluster node its peers.
-        let writes_files = server.persists() == Some(true) || servers.has_peers();
-        let is_absolute = server.text(DIR).is_some_and(|dir| dir.starts_with('/'));
-        writes_files && !is_absolute && !model.host(server.node.host).is_loopback()
+        let writes_files = server.config.persists() == Some(true) || servers.has_peers();
+        let is_absolute = server.config.text(DIR).is_some_and(|dir| dir.starts_with('/'));
+        writes_files && !is_absolute && !cx.fleet.host(server.node.host).is_loopback()
     })?;
     let title = format!("{servers} saves its data in the directory where it is started");
-    let diagnostic = Diagnostic::new(RULE, server.span(DIR).unwrap_or(servers.name.span), title)
+    let diagnostic = cx
+        .finding(server.config.span(DIR).unwrap_or(servers.name.span), title)
         .help(format!("set `data-dir = \"/var/lib/{}\"`, or wherever its data is now", servers.target.engine))
         .note("Debian's unit starts it in a read-only `/`: it refuses all writes once a snapshot has failed")
         .owned_by(servers.owner());
     // A relative path is at least a choice, and a server that cannot create its AOF does not start at all.
-    let is_silent = server.setting(DIR).is_none() && !server.bool_equals(APPENDONLY, true);
+    let is_silent = server.setting(DIR).is_none() && !server.config.bool_equals(APPENDONLY, true);
     let level = if is_silent { Level::Error } else { Level::Warning };
     Some(Diagnostic { level, ..diagnostic })
 }
 
 /// The span of the directive `name`, if it has a relative path.
-fn violation_span(server: &EffectiveConfig<'_>, name: &str) -> Option<Span> {
+fn violation_span(server: &Server<'_>, name: &str) -> Option<Span> {
     // `log-file-called-stdout` reports this one.
     if name == LOGFILE && stream_logfile_span(server).is_some() {
         return None;
     }
-    if first_relative_path(server, name).is_some() { server.span(name) } else { None }
+    if first_relative_path(server, name).is_some() { server.config.span(name) } else { None }
 }
 
-fn diagnostic(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
+fn diagnostic(cx: &Context<'_>, name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
     const IN_WORKING_DIR: &str = "in the directory it is started in, which is `/` for the rendered unit";
     let title = match name {
         LOGFILE => format!("{subject} opens its log `{path}` {IN_WORKING_DIR}"),
@@ -79,7 +81,7 @@ fn diagnostic(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
         _ if path.contains('/') => format!("{subject} looks for `{path}` in its data directory"),
         _ => format!("{subject} looks for `{path}` in the system's library directories"),
     };
-    let diagnostic = Diagnostic::new(RULE, span, title).help("write the absolute path, starting with `/`");
+    let diagnostic = cx.finding(span, title).help("write the absolute path, starting with `/`");
     match name {
         LOGFILE => {
             diagnostic.note("Redis 6 does not start if it cannot write there (\"Can't open the log file\")")
@@ -94,12 +96,8 @@ fn diagnostic(name: &str, path: &str, subject: &str, span: Span) -> Diagnostic {
 const MISSING_FILE_NOTE: &str = "if the file is not there, the server does not start";
 
 /// The first relative path of a directive.
-pub(super) fn first_relative_path(server: &EffectiveConfig<'_>, name: &str) -> Option<String> {
-    let values = match &server.setting(name)?.value {
-        SettingValue::Value(value) => std::slice::from_ref(value),
-        SettingValue::Values(values) => values,
-        SettingValue::Lines(_) | SettingValue::Secret(_) => return None,
-    };
+pub(super) fn first_relative_path(server: &Server<'_>, name: &str) -> Option<String> {
+    let values = server.setting(name)?.value.lines();
     let mut paths = values.iter().filter_map(|value| match value {
         Value::Args(args) => args.first().cloned(),
         Value::Text(text) => Some(text.clone()),

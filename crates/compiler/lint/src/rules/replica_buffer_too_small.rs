@@ -1,52 +1,51 @@
 //! Detects a replica output buffer limit too small for a sync to finish, so that replicas resync in a loop.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
+use cachewright_diagnostic::{Diagnostic, Span, Spanned};
 use cachewright_model::sizing::footprint::{
     SAVE_BYTES_PER_SECOND, SHARED_BUFFERS_SINCE, shards, uses_dual_channel_sync, written_during_save,
 };
-use cachewright_model::{Deployment, Model, Node, ReadConfig};
+use cachewright_model::{Node, ServerSet};
 use cachewright_servers::names::{CLIENT_OUTPUT_BUFFER_LIMIT, MAXMEMORY, REPL_BACKLOG_SIZE};
 use cachewright_servers::value::{BufferLimit, format_size_rounded};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("replica-buffer-too-small", group: Memory, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Servers(check));
 
 /// Suggested limits are rounded up to a multiple of this, to give round numbers.
 const LIMIT_STEP: u64 = 64 << 20;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let shards = shards(deployment);
-        if shards.iter().all(|shard| shard.len() < 2) {
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    let shards = shards(set);
+    if shards.iter().all(|shard| shard.len() < 2) {
+        return;
+    }
+    let mut reported: Vec<Span> = Vec::new();
+    // The first node of a shard is its primary, which holds the buffers.
+    for node in shards.iter().filter(|shard| shard.len() > 1).filter_map(|shard| shard.first()) {
+        let span = node.setting_or_node_span(CLIENT_OUTPUT_BUFFER_LIMIT);
+        if reported.contains(&span) {
             continue;
         }
-        let mut reported: Vec<Span> = Vec::new();
-        // The first node of a shard is its primary, which holds the buffers.
-        for node in shards.iter().filter(|shard| shard.len() > 1).filter_map(|shard| shard.first()) {
-            let span = deployment.config_for(node).setting_or_node_span(CLIENT_OUTPUT_BUFFER_LIMIT);
-            if reported.contains(&span) {
-                continue;
-            }
-            let diagnostic = check_limit_holds_backlog(deployment, node)
-                .or_else(|| check_limit_holds_sync_writes(deployment, node));
-            if let Some(diagnostic) = diagnostic {
-                reported.push(span);
-                diagnostics.push(diagnostic);
-            }
+        let diagnostic =
+            check_limit_holds_backlog(cx, set, node).or_else(|| check_limit_holds_sync_writes(cx, set, node));
+        if let Some(diagnostic) = diagnostic {
+            reported.push(span);
+            cx.report(diagnostic);
         }
     }
 }
 
 /// Reports a hard limit for replica output buffers that is below `repl-backlog-size`. This only matters before 7.0.
-fn check_limit_holds_backlog<'m>(deployment: &'m Deployment, node: &'m Node) -> Option<Diagnostic> {
-    let server = deployment.config_for(node);
-    let limit = server.output_limits()?.replica?;
-    let backlog = server.bytes(REPL_BACKLOG_SIZE)?;
-    if deployment.target.versions.first >= SHARED_BUFFERS_SINCE || limit.hard == 0 || limit.hard >= backlog {
+fn check_limit_holds_backlog<'m>(cx: &Context<'_>, set: &'m ServerSet, node: &'m Node) -> Option<Diagnostic> {
+    let server = set.server(node);
+    let limit = server.config.output_limits()?.replica?;
+    let backlog = server.config.bytes(REPL_BACKLOG_SIZE)?;
+    if set.target.versions.first >= SHARED_BUFFERS_SINCE || limit.hard == 0 || limit.hard >= backlog {
         return None;
     }
-    let name = &deployment.name.value;
+    let name = &set.name.value;
     let title = format!(
         "replicas of `{name}` that reconnect are disconnected again: the backlog holds {}, but their buffer only {}",
         format_size_rounded(backlog),
@@ -54,44 +53,47 @@ fn check_limit_holds_backlog<'m>(deployment: &'m Deployment, node: &'m Node) -> 
     );
     let limit_span = server.setting_or_node_span(CLIENT_OUTPUT_BUFFER_LIMIT);
     let backlog_span = server.setting_or_node_span(REPL_BACKLOG_SIZE);
-    let mut diagnostic = Diagnostic::new(RULE, limit_span, title);
+    let mut diagnostic = cx.finding(limit_span, title);
     if limit_span != backlog_span {
         diagnostic = diagnostic.related(backlog_span, "a replica may get this much at once");
     }
     Some(
         diagnostic
             .help(format!("raise the hard limit of `replica` above {}", format_size_rounded(backlog)))
-            .note("seen on Redis 6.2.14: \"scheduled to be closed ASAP for overcoming of output buffer limits\"")
-            .owned_by(name),
+            .note("seen on Redis 6.2.14: \"scheduled to be closed ASAP for overcoming of output buffer limits\""),
     )
 }
 
 /// Reports a replica output buffer limit that cannot hold the writes that arrive during a full sync.
-fn check_limit_holds_sync_writes<'m>(deployment: &'m Deployment, node: &'m Node) -> Option<Diagnostic> {
-    let server = deployment.config_for(node);
-    let Spanned { value: rate, span: rate_span } = deployment.write_rate_per_primary()?;
-    let dataset_bytes = server.bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?;
-    if uses_dual_channel_sync(deployment, node) {
+fn check_limit_holds_sync_writes<'m>(
+    cx: &Context<'_>,
+    set: &'m ServerSet,
+    node: &'m Node,
+) -> Option<Diagnostic> {
+    let server = set.server(node);
+    let Spanned { value: rate, span: rate_span } = set.write_rate_per_primary()?;
+    let dataset_bytes = server.config.bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?;
+    if uses_dual_channel_sync(node) {
         return None;
     }
-    let limit = server.output_limits()?.replica?;
-    let backlog = server.bytes(REPL_BACKLOG_SIZE)?;
+    let limit = server.config.output_limits()?.replica?;
+    let backlog = server.config.bytes(REPL_BACKLOG_SIZE)?;
     // From 7.0 on, the hard limit is at least the size of the backlog.
-    let has_shared_buffers = deployment.target.versions.first >= SHARED_BUFFERS_SINCE;
+    let has_shared_buffers = set.target.versions.first >= SHARED_BUFFERS_SINCE;
     let hard = if has_shared_buffers && limit.hard > 0 { limit.hard.max(backlog) } else { limit.hard };
     let written = written_during_save(rate, dataset_bytes);
     let capacity = exceeded_limit(BufferLimit { hard, ..limit }, rate, written)?;
-    let name = &deployment.name.value;
+    let name = &set.name.value;
     let title = format!(
         "`{name}` receives {} of writes during a full sync, but a replica's buffer only holds {capacity}",
         format_size_rounded(written)
     );
-    let limit_span = server.span(CLIENT_OUTPUT_BUFFER_LIMIT);
-    let mut diagnostic = Diagnostic::new(RULE, limit_span.unwrap_or(rate_span), title);
+    let limit_span = server.config.span(CLIENT_OUTPUT_BUFFER_LIMIT);
+    let mut diagnostic = cx.finding(limit_span.unwrap_or(rate_span), title);
     if limit_span.is_some() {
         diagnostic = diagnostic.related(rate_span, "the write rate is set here");
     }
-    if let Some(span) = server.span(MAXMEMORY) {
+    if let Some(span) = server.config.span(MAXMEMORY) {
         diagnostic = diagnostic.related(span, "the data to send");
     }
     let with_headroom = written.saturating_mul(3) / 2;
@@ -103,8 +105,7 @@ fn check_limit_holds_sync_writes<'m>(deployment: &'m Deployment, node: &'m Node)
                 "saving, sending and loading {} takes {} seconds at 100 MB a second; the replica is disconnected before that and starts over",
                 format_size_rounded(dataset_bytes),
                 dataset_bytes / SAVE_BYTES_PER_SECOND
-            ))
-            .owned_by(name),
+            )),
     )
 }
 

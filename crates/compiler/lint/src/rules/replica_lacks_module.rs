@@ -2,23 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
-use cachewright_model::Model;
+use cachewright_diagnostic::quoted_list;
 use cachewright_model::peers::LinkEnd;
-use cachewright_servers::catalog::module::canonical_name;
 use cachewright_servers::names::LOADMODULE;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("replica-lacks-module", group: Durability, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     let mut reported = BTreeSet::new();
     #[expect(
         clippy::redundant_closure_for_method_calls,
         reason = "the method is not generic over the lifetime"
     )]
-    let links = model.links_where(|kind| kind.is_replication());
+    let links = cx.fleet.links_where(|kind| kind.is_replication());
     for link in links {
         let replica = link.client;
         let primary = link.server;
@@ -27,7 +26,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         if missing.is_empty() {
             continue;
         }
-        let span = replica.config.setting_or_node_span(LOADMODULE);
+        let span = replica.setting_or_node_span(LOADMODULE);
         if !reported.insert(span) {
             continue;
         }
@@ -38,29 +37,20 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         } else {
             "load the same modules on all servers of the set"
         };
-        let mut diagnostic = Diagnostic::new(
-            RULE,
-            span,
-            format!("{replica} lacks modules that {primary} loads: {}", quoted_list(&missing)),
-        )
-        .related(primary.config.setting_or_node_span(LOADMODULE), "this server loads them")
-        .help(help)
-        .note("as a replica, it drops their writes without an error, and exits at its next full sync");
+        let mut diagnostic = cx
+            .finding(span, format!("{replica} lacks modules that {primary} loads: {}", quoted_list(&missing)))
+            .related(primary.setting_or_node_span(LOADMODULE), "this server loads them")
+            .help(help)
+            .note("as a replica, it drops their writes without an error, and exits at its next full sync");
         diagnostic.owner = replica.owner();
-        diagnostics.push(diagnostic);
+        cx.report(diagnostic);
     }
 }
 
-/// The names of the modules that a server loads. `None` if they are unknown.
+/// The canonical names of the modules that a server loads. `None` if they are unknown.
 fn modules(server: &LinkEnd<'_>) -> Option<BTreeSet<String>> {
-    let deployment = server.config.deployment;
-    if server.peer().is_some() {
-        return deployment.existing_modules.clone();
-    }
     if server.is_unknown(LOADMODULE) {
         return None;
     }
-    let lines = server.config.setting(LOADMODULE).map_or_default(|setting| setting.value.values());
-    let paths = lines.iter().filter_map(|line| line.to_args().into_iter().next());
-    Some(paths.map(|path| canonical_name(&String::from_utf8_lossy(&path)).to_owned()).collect())
+    Some(server.config.known_modules()?.into_keys().collect())
 }

@@ -1,56 +1,55 @@
 //! Detects a replica on the same machine as its primary.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, builtin, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Fact, Level, builtin, quoted_list};
+use cachewright_model::Part;
 use cachewright_model::failover::replication_groups;
 use cachewright_model::spec::Survives;
-use cachewright_model::{Deployment, Model, Node};
+use cachewright_model::{Fleet, Node, ServerSet};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!(builtin::REPLICA_PLACEMENT);
+checks!(Servers(check));
 
 /// Skips clusters: `cachewright_model::placement` reports those.
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let intended = deployment.spec.survives.is_some_and(|survives| survives.value == Survives::Nothing)
-            || deployment.invalid_settings.contains("survives");
-        let is_cluster = deployment.in_cluster();
-        if !intended && !is_cluster && (can_declare_intent(model) || spans_known_machines(model, deployment))
-        {
-            diagnostics.extend(check_deployment(model, deployment));
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    let intended = set.intent.survives.is_some_and(|survives| survives.value == Survives::Nothing)
+        || set.lacks(&[Part::Survives]);
+    let is_cluster = set.in_cluster();
+    if !intended && !is_cluster && (can_declare_intent(cx.fleet) || spans_known_machines(cx.fleet, set)) {
+        cx.report_all(check_deployment(cx, set));
     }
 }
 
-fn can_declare_intent(model: &Model) -> bool {
-    model.knowledge.known.has(Fact::Intent)
+fn can_declare_intent(fleet: &Fleet<'_>) -> bool {
+    fleet.knowledge.known.has(Fact::Intent)
 }
 
 /// Whether the nodes are on several known machines. An input other than a spec cannot declare `survives`, so a
 /// deployment that is all on one machine counts as intended there.
-fn spans_known_machines(model: &Model, Deployment { nodes, .. }: &Deployment) -> bool {
-    nodes.iter().all(|node| model.is_host_known(node))
-        && nodes.iter().any(|node| model.machine_address(node.host) != model.machine_address(nodes[0].host))
+fn spans_known_machines(fleet: &Fleet<'_>, ServerSet { nodes, .. }: &ServerSet) -> bool {
+    nodes.iter().all(|node| fleet.is_host_known(node))
+        && nodes.iter().any(|node| fleet.machine_address(node.host) != fleet.machine_address(nodes[0].host))
 }
 
 /// One finding for all replicas of a deployment that are on the machine of their primary.
-fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let pairs = colocated_pairs(model, deployment);
+fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
+    let pairs = colocated_pairs(cx.fleet, set);
     let ((primary, replica), others) = pairs.split_first()?;
     // A set on one machine gets the same verdict as a cluster there: it is no slip, and on loopback it is for development.
-    let machine = model.machine_address(primary.host);
-    let is_one_machine = deployment.spec.survives.is_none()
-        && deployment.nodes.iter().all(|node| model.machine_address(node.host) == machine);
-    if is_one_machine && model.host(primary.host).is_loopback() {
+    let machine = cx.fleet.machine_address(primary.host);
+    let is_one_machine = set.intent.survives.is_none()
+        && set.nodes.iter().all(|node| cx.fleet.machine_address(node.host) == machine);
+    if is_one_machine && cx.fleet.host(primary.host).is_loopback() {
         return None;
     }
-    let primary_host = model.host(primary.host);
-    let replica_host = model.host(replica.host);
+    let primary_host = cx.fleet.host(primary.host);
+    let replica_host = cx.fleet.host(replica.host);
     let title = format!(
         "the replica `{}` of `{}` is on the machine of its primary `{}`",
-        replica.id, deployment.name.value, primary.id
+        replica.id, set.name.value, primary.id
     );
-    let mut diagnostic = Diagnostic::new(RULE, replica.span, title);
+    let mut diagnostic = cx.finding(replica.span, title);
     if primary.span != replica.span {
         diagnostic = diagnostic.label("a replica").related(primary.span, "its primary");
     }
@@ -62,8 +61,8 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
         let others: Vec<&str> = others.iter().map(|(_, replica)| replica.id.0.as_str()).collect();
         diagnostic = diagnostic.note(format!("the same applies to {}", quoted_list(&others)));
     }
-    diagnostic = diagnostic.note("if the machine fails, both fail").owned_by(&deployment.name);
-    if is_one_machine || !can_declare_intent(model) {
+    diagnostic = diagnostic.note("if the machine fails, both fail");
+    if is_one_machine || !can_declare_intent(cx.fleet) {
         diagnostic.level = Level::Warning;
     }
     Some(
@@ -74,12 +73,12 @@ fn check_deployment(model: &Model, deployment: &Deployment) -> Option<Diagnostic
 }
 
 /// Each primary and replica that are on the same machine.
-fn colocated_pairs<'m>(model: &Model, deployment: &'m Deployment) -> Vec<(&'m Node, &'m Node)> {
+fn colocated_pairs<'m>(fleet: &Fleet<'_>, set: &'m ServerSet) -> Vec<(&'m Node, &'m Node)> {
     let mut pairs = Vec::new();
-    for (primary, replicas) in replication_groups(deployment) {
-        let Some(primary) = deployment.nodes.get(primary) else { continue };
-        for replica in replicas.into_iter().filter_map(|replica| deployment.nodes.get(replica)) {
-            if model.machine_address(replica.host) == model.machine_address(primary.host) {
+    for (primary, replicas) in replication_groups(set) {
+        let Some(primary) = set.nodes.get(primary) else { continue };
+        for replica in replicas.into_iter().filter_map(|replica| set.nodes.get(replica)) {
+            if fleet.machine_address(replica.host) == fleet.machine_address(primary.host) {
                 pairs.push((primary, replica));
             }
         }

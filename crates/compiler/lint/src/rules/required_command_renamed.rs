@@ -4,19 +4,21 @@
 //! through all links, and collects for each server which renamed commands are needed, and by what. It then reports the
 //! most serious effect. The scripts are start.sh and bootstrap.sh, which cachewright renders for a spec.
 
+use cachewright_model::ServerConfig;
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Span, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Fact, Level, Span, quoted_list};
+use cachewright_model::Monitor;
 use cachewright_model::peers::{Link, LinkEnd, LinkKind};
-use cachewright_model::{EffectiveConfig, Model, Monitor, Setting, SettingValue};
 use cachewright_servers::names::RENAME_COMMAND;
 use cachewright_servers::value::Value;
 
 use crate::failover::{ObstacleKind, ObstacleRule, PeerTask};
 use crate::nodes::is_set_anywhere;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("required-command-renamed", group: Operations, level: Error, enabled: ByDefault, needs: Links);
+checks!(Fleet(check));
 inventory::submit!(ObstacleRule { rule: RULE, covers: |kind| matches!(kind, ObstacleKind::RenamedCommand) });
 
 /// Sentinel's per-primary directive has the same name.
@@ -57,15 +59,15 @@ struct Breakage<'h> {
     note: String,
 }
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if !is_set_anywhere(model, SETTING) {
+fn check(cx: &Context<'_>) {
+    if !is_set_anywhere(cx.fleet, SETTING) {
         return;
     }
-    let has_scripts = model.knowledge.known.has(Fact::Rendered);
+    let has_scripts = cx.fleet.knowledge.known.has(Fact::Rendered);
     // The key is where the server or its deployment is declared, and where `rename-command` is set. The nodes of a
     // deployment mostly share one setting, which gets one finding.
     let mut by_setting: BTreeMap<(Span, Span), HiddenCommands<'_>> = BTreeMap::new();
-    for link in &model.links() {
+    for link in &cx.fleet.links() {
         // Peers only send commands to the link's server, but the scripts send them to both ends.
         for (end, is_server) in [(link.server, true), (link.client, false)] {
             let Some(span) = end.config.span(SETTING) else { continue };
@@ -74,19 +76,19 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             }
             let hidden =
                 by_setting.entry((end.declaration().span, span)).or_insert_with(|| HiddenCommands::new(end));
-            for rename in renamed(&end.config) {
+            for rename in renamed(end.config) {
                 if is_server {
                     hidden.add_for_client(link, &rename);
                 }
                 // The scripts ask every node, whatever its role.
-                let is_cluster_command = rename.old == CLUSTER_COMMAND && end.config.deployment.in_cluster();
+                let is_cluster_command = rename.old == CLUSTER_COMMAND && end.set.in_cluster();
                 if has_scripts && (SCRIPT_COMMANDS.contains(&rename.old.as_str()) || is_cluster_command) {
                     hidden.from_scripts.insert(rename);
                 }
             }
         }
     }
-    diagnostics.extend(by_setting.values().filter_map(HiddenCommands::diagnostic));
+    cx.report_all(by_setting.values().filter_map(|hidden| hidden.diagnostic(cx)));
 }
 
 impl<'m> HiddenCommands<'m> {
@@ -151,7 +153,7 @@ impl<'m> HiddenCommands<'m> {
                 "bootstrap.sh and from clients",
                 "the script cannot form the cluster, and clients cannot find out which node has which slots",
             )
-        } else if self.server.config.deployment.in_cluster() {
+        } else if self.server.set.in_cluster() {
             ("bootstrap.sh", "the script cannot find out the role of any node, and stops")
         } else {
             (
@@ -163,14 +165,15 @@ impl<'m> HiddenCommands<'m> {
     }
 
     /// `None` if nothing needs any of the renamed commands.
-    fn diagnostic(&self) -> Option<Diagnostic> {
+    fn diagnostic(&self, cx: &Context<'_>) -> Option<Diagnostic> {
         let Breakage { renames, clients, note } = self.worst();
         let first = &renames.first()?.old;
-        let config = &self.server.config;
+        let config = self.server.config;
         let name = &self.server.declaration().value;
         let span = rename_span(config, first).or(config.span(SETTING))?;
         let title = format!("`{SETTING}` hides {} of `{name}` from {clients}", commands(renames));
-        let mut diagnostic = Diagnostic::new(RULE, span, title)
+        let mut diagnostic = cx
+            .finding(span, title)
             .help_for_files("deny the command to applications with ACL rules instead")
             .help_for_spec(
                 "instead of renaming commands, use `users` and give each only the commands it needs",
@@ -209,12 +212,8 @@ fn commands(renames: &BTreeSet<CommandRename>) -> String {
 }
 
 /// A node's renames, with the original names in upper case.
-fn renamed(server: &EffectiveConfig<'_>) -> Vec<CommandRename> {
-    let values = match server.setting(SETTING).map(|setting| &setting.value) {
-        Some(SettingValue::Value(value)) => std::slice::from_ref(value),
-        Some(SettingValue::Values(values)) => values,
-        _ => return Vec::new(),
-    };
+fn renamed(server: &ServerConfig) -> Vec<CommandRename> {
+    let values = server.setting(SETTING).map_or_default(|setting| setting.value.lines());
     values
         .iter()
         .filter_map(parse_rename)
@@ -231,17 +230,17 @@ fn parse_rename(line: &Value) -> Option<CommandRename> {
 
 /// Whether the sentinels know the new name of a command.
 fn knows_new_name(monitor: &Monitor, CommandRename { old, new }: &CommandRename) -> bool {
-    let lines = monitor.settings.get(SETTING).into_iter().flat_map(Setting::lines);
-    let mut pairs = lines.filter_map(|line| Some((line.first()?, line.get(1)?)));
+    let lines = monitor.settings.get(SETTING).into_iter().flat_map(|setting| setting.value.lines());
     !new.is_empty()
-        && pairs.any(|(command, name)| command.eq_ignore_ascii_case(old) && name.eq_ignore_ascii_case(new))
+        && lines
+            .filter_map(parse_rename)
+            .any(|known| known.old == *old && known.new.eq_ignore_ascii_case(new))
 }
 
 /// The line that renames a command, if there are several `rename-command` lines.
-fn rename_span(server: &EffectiveConfig<'_>, command: &str) -> Option<Span> {
+fn rename_span(server: &ServerConfig, command: &str) -> Option<Span> {
     let setting = server.setting(SETTING).filter(|setting| setting.line_spans.len() > 1)?;
-    let SettingValue::Values(lines) = &setting.value else { return None };
-    let index = lines.iter().position(|line| match line {
+    let index = setting.value.lines().iter().position(|line| match line {
         Value::Args(args) => args.first().is_some_and(|old| old.eq_ignore_ascii_case(command.as_bytes())),
         _ => false,
     })?;

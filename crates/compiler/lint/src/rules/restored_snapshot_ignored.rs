@@ -2,20 +2,20 @@
 
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, ReadConfig};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_servers::names::{APPENDDIRNAME, APPENDFILENAME, APPENDONLY, DBFILENAME};
 
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("restored-snapshot-ignored", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_server(cx, server));
 }
 
-fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let config = server.redis()?;
     let dir = server.data_dir()?;
     let find_placed = |name: &str| {
@@ -32,7 +32,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     }
     let title = format!("{server} never loads this {name}, because `appendonly` is on");
     Some(
-        Diagnostic::new(RULE, snapshot.span, title)
+        cx.finding(snapshot.span, title)
             .help("remove this, and copy the keys into the running server with `cachewright restore --from FILE`")
             .note("without an append-only file, the server starts empty, and its next save overwrites the snapshot"),
     )

@@ -6,41 +6,42 @@
 //! Names and quorums are compared along these links. A sentinel with another address monitors another primary and so
 //! has no such link. It is compared with the sentinels whose names only differ in a number.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
-use cachewright_model::Model;
+use cachewright_diagnostic::{Diagnostic, Spanned};
 use cachewright_model::peers::{Address, Link, LinkKind, Peer, Peers};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("sentinels-disagree", group: Topology, level: Warning, enabled: ByDefault, needs: Addresses);
+checks!(Fleet(check));
 
 const HELP: &str = "give all sentinels the same `sentinel monitor` line";
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let links = model.links_where(|kind| matches!(kind, LinkKind::Voting { .. }));
+fn check(cx: &Context<'_>) {
+    let links = cx.fleet.links_where(|kind| matches!(kind, LinkKind::Voting { .. }));
     // Each chunk has the links from one `monitor` line to all other sentinels.
     for to_others in links.chunk_by(|a, b| a.span == b.span) {
         // Report a sentinel that differs from more than half of the others. If there are only two, each differs from
         // the other, and only the one that is declared later is reported.
-        let mut differences: Vec<Diagnostic> = to_others.iter().filter_map(compare).collect();
+        let mut differences: Vec<Diagnostic> =
+            to_others.iter().filter_map(|link| compare(cx, link)).collect();
         let is_first_of_two =
             matches!(to_others, [link] if link.client.declaration().span < link.server.declaration().span);
         if differences.len() * 2 > to_others.len() && !is_first_of_two {
-            diagnostics.push(differences.swap_remove(0));
+            cx.report(differences.swap_remove(0));
         }
     }
-    for peer in model.peers.iter() {
-        diagnostics.extend(
+    for peer in cx.fleet.peers.iter() {
+        cx.report_all(
             peer.endpoint
                 .monitored
                 .iter()
-                .filter_map(|(name, address)| check_address(&model.peers, peer, name, address)),
+                .filter_map(|(name, address)| check_address(cx, &cx.fleet.peers, peer, name, address)),
         );
     }
 }
 
 /// Reports two sentinels that have different names or quorums for their primary.
-fn compare(link: &Link<'_>) -> Option<Diagnostic> {
+fn compare(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     let LinkKind::Voting { own, other } = link.kind else { return None };
     let (subject, note) = if own.master_name != other.master_name {
         ("names for one primary", "only sentinels that use the same name find each other and vote together")
@@ -51,12 +52,18 @@ fn compare(link: &Link<'_>) -> Option<Diagnostic> {
     };
     let title = format!("{} and {} have different {subject}", link.client, link.server);
     let related = link.server.peer()?.endpoint.monitored.get(&other.master_name)?.span;
-    Some(Diagnostic::new(RULE, link.span, title).related(related, "the other sentinel").help(HELP).note(note))
+    Some(cx.finding(link.span, title).related(related, "the other sentinel").help(HELP).note(note))
 }
 
 /// Reports the one sentinel of a numbered series, such as `sentinel1` to `sentinel3`, that monitors another server than
 /// all the rest. `name` and `address` are from its `monitor` line.
-fn check_address(peers: &Peers, peer: &Peer, name: &str, address: &Spanned<Address>) -> Option<Diagnostic> {
+fn check_address(
+    cx: &Context<'_>,
+    peers: &Peers,
+    peer: &Peer,
+    name: &str,
+    address: &Spanned<Address>,
+) -> Option<Diagnostic> {
     let siblings = peers.iter().filter(|other| other.name != peer.name && other.is_sibling_of(peer));
     let others: Vec<_> = siblings.filter_map(|other| other.endpoint.monitored.get(name)).collect();
     // `wrong-primary` reports loopback in a container.
@@ -65,8 +72,8 @@ fn check_address(peers: &Peers, peer: &Peer, name: &str, address: &Spanned<Addre
         && let Some(remote) = others.iter().find(|other| !other.is_loopback())
     {
         let title = format!("`{}` sends the clients of `{name}` to a loopback address", peer.name.value);
-        let diagnostic = Diagnostic::new(RULE, address.span, title)
-            .related(remote.span, "another sentinel uses this address");
+        let diagnostic =
+            cx.finding(address.span, title).related(remote.span, "another sentinel uses this address");
         return Some(
             diagnostic
                 .help("monitor the address that the other hosts use")
@@ -94,9 +101,5 @@ fn check_address(peers: &Peers, peer: &Peer, name: &str, address: &Spanned<Addre
     }
     let title =
         format!("`{}` looks for `{name}` at another address than the other sentinels", peer.name.value);
-    Some(
-        Diagnostic::new(RULE, address.span, title)
-            .related(usual.span, "the others use this address")
-            .help(HELP),
-    )
+    Some(cx.finding(address.span, title).related(usual.span, "the others use this address").help(HELP))
 }

@@ -4,13 +4,14 @@
 //! covers the servers of a spec, which cachewright starts, and existing servers that were read from their own files
 //! (`model.peers.declares(node)`).
 
+use cachewright_model::spec::DeploymentSpec;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Owner, Span, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Fact, Level, Owner, Span, quoted_list};
 use cachewright_model::spec::normalize;
-use cachewright_model::{AnyNode, Deployment, Model, Node, ReadConfig, SettingValue};
+use cachewright_model::{ConfigValue, Fleet, Node, ServerSet};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
     ACLFILE, APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, DBFILENAME,
@@ -19,9 +20,10 @@ use cachewright_servers::names::{
 use cachewright_servers::value::Value;
 
 use crate::nodes::filesystem_id;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("shared-data-dir", group: Topology, level: Error, enabled: Always, needs: Roles);
+checks!(Fleet(check));
 
 /// The directives that decide which files a server writes.
 const FILE_DIRECTIVES: [&str; 8] = [
@@ -48,15 +50,15 @@ struct DataDirClaim<'m> {
     /// The host's address, which tells different loopback addresses apart.
     address: &'m str,
     dir: String,
-    servers: &'m Deployment,
+    servers: &'m ServerSet,
     node: &'m Node,
 }
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     let mut claims: Vec<DataDirClaim<'_>> = Vec::new();
-    for servers in model.servers_and_sentinels() {
-        if !servers.has_invalid(&FILE_DIRECTIVES) {
-            claims.extend(servers.nodes.iter().filter_map(|node| data_dir_claim(model, servers, node)));
+    for servers in cx.fleet.servers_and_sentinels() {
+        if !servers.is_unknown(&FILE_DIRECTIVES) {
+            claims.extend(servers.nodes.iter().filter_map(|node| data_dir_claim(cx.fleet, servers, node)));
         }
     }
     // Sorted by node too, so that the first of several is the same on every run.
@@ -73,7 +75,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     let mut shared: BTreeMap<[Owner<&str>; 2], Vec<(&DataDirClaim<'_>, &DataDirClaim<'_>)>> = BTreeMap::new();
     for same in claims.chunk_by(|a, b| (a.machine, &a.dir) == (b.machine, &b.dir)) {
         for (index, other) in same.iter().enumerate() {
-            if let Some(first) = same[..index].iter().find(|first| claims_conflict(model, first, other)) {
+            if let Some(first) = same[..index].iter().find(|first| claims_conflict(cx.fleet, first, other)) {
                 let owners = [first.servers.owner(), other.servers.owner()];
                 shared.entry(owners).or_default().push((first, other));
             }
@@ -81,32 +83,32 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
     }
     for pairs in shared.values() {
         if let Some(((first, other), further_clashes)) = pairs.split_first() {
-            diagnostics.push(if model.peers.declares(other.node) {
-                diagnostic_for_files(first, other)
+            cx.report(if cx.fleet.peers.declares(other.node) {
+                diagnostic_for_files(cx, first, other)
             } else if !other.dir.starts_with('/') {
-                diagnostic_for_working_dir(first, other)
+                diagnostic_for_working_dir(cx, first, other)
             } else {
-                diagnostic(model, first, other, further_clashes)
+                diagnostic(cx, first, other, further_clashes)
             });
         }
     }
 }
 
 /// `None` if it is not certain which directory of which machine the node writes to.
-fn data_dir_claim<'m>(model: &'m Model, servers: &'m Deployment, node: &'m Node) -> Option<DataDirClaim<'m>> {
-    let is_plain = servers.platform().has_plain_files();
-    let dir = match text(servers, node, DIR) {
+fn data_dir_claim<'m>(fleet: &Fleet<'m>, servers: &'m ServerSet, node: &'m Node) -> Option<DataDirClaim<'m>> {
+    let is_plain = servers.platform.has_plain_files();
+    let dir = match text(node, DIR) {
         // It only writes to its own configuration file, wherever that is.
         _ if is_plain && servers.is_sentinel() => return None,
         Some(dir) => normalize_path(&dir),
         None if is_plain => WORKING_DIR.into(),
         None => return None,
     };
-    let machine = filesystem_id(model, node.host);
-    let address = model.machine_address(node.host);
+    let machine = filesystem_id(fleet, node.host);
+    let address = fleet.machine_address(node.host);
     // Unless we start the server, a relative path depends on where it starts, and `/data` is a container's own volume.
-    let is_certain = model.knowledge.known.has(Fact::Rendered)
-        || (model.is_host_known(node) && servers.is_server() && dir.starts_with('/') && dir != "/data");
+    let is_certain = fleet.knowledge.known.has(Fact::Rendered)
+        || (fleet.is_host_known(node) && servers.is_server() && dir.starts_with('/') && dir != "/data");
     is_certain.then_some(DataDirClaim { machine, address, dir, servers, node })
 }
 
@@ -116,10 +118,9 @@ fn files(server: &DataDirClaim<'_>) -> Vec<String> {
     if servers.is_sentinel() {
         return vec![SENTINEL_FILE.to_owned()];
     }
-    let name =
-        |name, default: &str| text(servers, node, name).map_or_else(|| default.to_owned(), Cow::into_owned);
+    let name = |name, default: &str| text(node, name).map_or_else(|| default.to_owned(), Cow::into_owned);
     let mut files = vec![name(DBFILENAME, "dump.rdb")];
-    if servers.config_for(node).bool_equals(APPENDONLY, true) {
+    if node.config.bool_equals(APPENDONLY, true) {
         // Before 7.0, the append-only file is a single file in the data directory (aof.c).
         let is_multi_part = servers.target.versions.first >= Version::new(7, 0, 0);
         let file = name(APPENDFILENAME, "appendonly.aof");
@@ -129,22 +130,22 @@ fn files(server: &DataDirClaim<'_>) -> Vec<String> {
     if servers.in_cluster() {
         files.push(name(CLUSTER_CONFIG_FILE, "nodes.conf"));
     }
-    if let Some(path) = text(servers, node, ACLFILE) {
+    if let Some(path) = text(node, ACLFILE) {
         let path = normalize_path(&path);
         files.extend(path.strip_prefix(&format!("{dir}/")).map(str::to_owned));
     }
     // In a shared directory, cachewright keeps its own files in a subdirectory that is named after the port.
-    if servers.spec.shares_data_dir() {
-        files.push(servers.spec.work_dir("", node.port).trim_start_matches('/').to_owned());
+    if servers.shares_data_dir {
+        files.push(format!("{}{}", DeploymentSpec::WORK_DIR_PREFIX, node.port));
     }
     files.retain(|file| !file.is_empty());
     files
 }
 
 /// The value of the text setting `name`, if it is set.
-fn text<'m>(servers: &'m Deployment, node: &'m Node, name: &str) -> Option<Cow<'m, str>> {
-    match &servers.config_for(node).setting(name)?.value {
-        SettingValue::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text)),
+fn text<'m>(node: &'m Node, name: &str) -> Option<Cow<'m, str>> {
+    match &node.config.setting(name)?.value {
+        ConfigValue::Known(Value::Text(text)) => Some(String::from_utf8_lossy(text)),
         _ => None,
     }
 }
@@ -155,10 +156,10 @@ pub(super) fn normalize_path(path: &str) -> String {
 }
 
 /// Whether two servers with the same directory get in each other's way.
-fn claims_conflict(model: &Model, a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
+fn claims_conflict(fleet: &Fleet<'_>, a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
     if a.dir == WORKING_DIR {
         let writes_files = |server: &DataDirClaim<'_>| {
-            server.servers.has_peers() || server.servers.config_for(server.node).persists() != Some(false)
+            server.servers.has_peers() || server.node.config.persists() != Some(false)
         };
         return (writes_files(a) || writes_files(b)) && !common_files(a, b).is_empty();
     }
@@ -167,7 +168,7 @@ fn claims_conflict(model: &Model, a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) ->
     if uses_default_dir(a) && uses_default_dir(b) && (a.address != b.address || ports(a) == ports(b)) {
         return false;
     }
-    let both_can_share = can_share_dir(model, a) && can_share_dir(model, b);
+    let both_can_share = can_share_dir(fleet, a) && can_share_dir(fleet, b);
     is_sentinel_and_server(a, b) || !common_files(a, b).is_empty() || !both_can_share
 }
 
@@ -178,16 +179,16 @@ fn uses_default_dir(server: &DataDirClaim<'_>) -> bool {
 
 /// The plain-text port and the TLS port, with 0 for one that is not set.
 fn ports(server: &DataDirClaim<'_>) -> [i128; 2] {
-    let config = server.servers.config_for(server.node);
-    [PORT, TLS_PORT].map(|name| config.configured_integer(name).unwrap_or(0))
+    let config = server.servers.server(server.node);
+    [PORT, TLS_PORT].map(|name| config.config.configured_integer(name).unwrap_or(0))
 }
 
 /// Whether only the names of its data files can clash. A server of a spec also keeps cachewright's own files in its
 /// directory, which clash unless it sets `data-dir-shared` or has plain files.
-fn can_share_dir(model: &Model, server: &DataDirClaim<'_>) -> bool {
-    server.servers.spec.shares_data_dir()
-        || server.servers.platform().has_plain_files()
-        || model.peers.declares(server.node)
+fn can_share_dir(fleet: &Fleet<'_>, server: &DataDirClaim<'_>) -> bool {
+    server.servers.shares_data_dir
+        || server.servers.platform.has_plain_files()
+        || fleet.peers.declares(server.node)
 }
 
 /// The files that both write.
@@ -203,13 +204,14 @@ fn is_sentinel_and_server(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
 }
 
 fn dir_span(server: &DataDirClaim<'_>) -> Span {
-    server.servers.config_for(server.node).setting_or_node_span(DIR)
+    server.node.setting_or_node_span(DIR)
 }
 
 /// The finding for existing servers. It is only a warning, because a flag may override `dir`.
-fn diagnostic_for_files(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> Diagnostic {
+fn diagnostic_for_files(cx: &Context<'_>, first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> Diagnostic {
     let title = format!("`{}` and `{}` share a directory on one machine", first.node.id, other.node.id);
-    let diagnostic = Diagnostic::new(RULE, dir_span(other), title)
+    let diagnostic = cx
+        .finding(dir_span(other), title)
         .related(dir_span(first), "the same directory")
         .help("give each its own `dir`, and copy its data there")
         .note(format!("they overwrite each other's `{}`", common_files(first, other).join("`, `")));
@@ -217,15 +219,19 @@ fn diagnostic_for_files(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> D
 }
 
 /// The finding for plain files without an absolute `dir`. It is only a warning, because the servers may start in different directories.
-fn diagnostic_for_working_dir(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>) -> Diagnostic {
-    let [first_name, other_name] =
-        [first, other].map(|server| AnyNode::new(server.servers, server.node).name());
+fn diagnostic_for_working_dir(
+    cx: &Context<'_>,
+    first: &DataDirClaim<'_>,
+    other: &DataDirClaim<'_>,
+) -> Diagnostic {
+    let [first_name, other_name] = [first, other].map(|server| server.servers.server(server.node).name());
     let title = format!(
         "`{first_name}` and `{other_name}` overwrite each other's `{}` if they start in the same directory",
         common_files(first, other).join("`, `")
     );
     let name = &other.servers.name;
-    let diagnostic = Diagnostic::new(RULE, name.span, title)
+    let diagnostic = cx
+        .finding(name.span, title)
         .help(format!(
             "give one its own directory, such as `data-dir = \"data/{}\"`, and move its data there",
             name.value
@@ -237,7 +243,7 @@ fn diagnostic_for_working_dir(first: &DataDirClaim<'_>, other: &DataDirClaim<'_>
 /// The finding for servers of a spec. `further_clashes` are between the same two deployments, and only add their hosts
 /// to a note.
 fn diagnostic(
-    model: &Model,
+    cx: &Context<'_>,
     first: &DataDirClaim<'_>,
     other: &DataDirClaim<'_>,
     further_clashes: &[(&DataDirClaim<'_>, &DataDirClaim<'_>)],
@@ -245,7 +251,7 @@ fn diagnostic(
     let first_deployment = first.servers;
     let other_deployment = other.servers;
     let same_deployment = first_deployment.owner() == other_deployment.owner();
-    let host = &model.host(other.node.host).name.value;
+    let host = &cx.fleet.host(other.node.host).name.value;
     let files = common_files(first, other);
     let files: Vec<&str> = files.iter().map(String::as_str).collect();
     let title = if same_deployment {
@@ -253,7 +259,7 @@ fn diagnostic(
     } else {
         format!("{first_deployment} and {other_deployment} share the directory {} of `{host}`", other.dir)
     };
-    let mut diagnostic = Diagnostic::new(RULE, dir_span(other), title).owned_by(other_deployment.owner());
+    let mut diagnostic = cx.finding(dir_span(other), title).owned_by(other_deployment.owner());
     if dir_span(first) != dir_span(other) {
         diagnostic = diagnostic
             .label(format!("the directory of {other_deployment}"))
@@ -267,13 +273,13 @@ fn diagnostic(
     } else {
         format!("they overwrite each other's {}", quoted_list(&files))
     });
-    let first_host = &model.host(first.node.host);
+    let first_host = &cx.fleet.host(first.node.host);
     if first_host.name.value != *host {
         let same = format!("`{}` and `{host}` are one machine, {}", first_host.name.value, first.machine);
         diagnostic = diagnostic.related(first_host.address.span, same);
     }
     let mut hosts: Vec<&str> =
-        further_clashes.iter().map(|(_, other)| model.host(other.node.host).name.value.as_str()).collect();
+        further_clashes.iter().map(|(_, other)| cx.fleet.host(other.node.host).name.value.as_str()).collect();
     hosts.sort_unstable();
     hosts.dedup();
     hosts.retain(|other| other != host);

@@ -3,16 +3,17 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level};
-use cachewright_model::{Deployment, EffectiveConfig, Model, SettingValue};
+use cachewright_diagnostic::{Diagnostic, Fact, Level};
+use cachewright_model::{ConfigValue, Fleet, Server, ServerSet};
 use cachewright_servers::names::{LOGFILE, PIDFILE, UNIXSOCKET};
 use cachewright_servers::value::Value;
 
 use super::shared_data_dir::normalize_path;
 use crate::nodes::filesystem_id;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("shared-file", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Fleet(check));
 
 /// A file that each server needs for itself, although sharing it causes no startup error.
 #[derive(Clone, Copy)]
@@ -40,21 +41,21 @@ const FILES: [ExclusiveFile; 3] = [
     },
 ];
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     for file in FILES {
         // The first server that uses each path, by file system and path.
-        let mut first_servers: BTreeMap<(&str, String), EffectiveConfig<'_>> = BTreeMap::new();
+        let mut first_servers: BTreeMap<(&str, String), Server<'_>> = BTreeMap::new();
         let mut reported = BTreeSet::new();
-        let servers = model.servers_and_sentinels().flat_map(Deployment::configs);
-        for server in servers.filter(|server| model.is_host_known(server.node)) {
+        let servers = cx.fleet.servers_and_sentinels().flat_map(ServerSet::servers);
+        for server in servers.filter(|server| cx.fleet.is_host_known(server.node)) {
             let Some(path) = path(&server, file) else { continue };
-            match first_servers.entry((filesystem_id(model, server.node.host), path)) {
+            match first_servers.entry((filesystem_id(cx.fleet, server.node.host), path)) {
                 Entry::Vacant(free) => {
                     free.insert(server);
                 }
                 Entry::Occupied(taken) => {
                     if reported.insert(server.setting_or_node_span(file.directive)) {
-                        diagnostics.push(diagnostic(model, file, taken.get(), &server, &taken.key().1));
+                        cx.report(diagnostic(cx, file, taken.get(), &server, &taken.key().1));
                     }
                 }
             }
@@ -63,25 +64,24 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
 }
 
 /// The absolute path of a server's file. Devices such as `/dev/stdout` may be shared.
-fn path(server: &EffectiveConfig<'_>, file: ExclusiveFile) -> Option<String> {
-    let SettingValue::Value(Value::Text(text)) = &server.setting(file.directive)?.value else { return None };
+fn path(server: &Server<'_>, file: ExclusiveFile) -> Option<String> {
+    let ConfigValue::Known(Value::Text(text)) = &server.setting(file.directive)?.value else { return None };
     let path = normalize_path(&String::from_utf8_lossy(text));
     (path.starts_with('/') && !path.starts_with("/dev/")).then_some(path)
 }
 
 fn diagnostic(
-    model: &Model,
+    cx: &Context<'_>,
     file: ExclusiveFile,
-    first: &EffectiveConfig<'_>,
-    other: &EffectiveConfig<'_>,
+    first: &Server<'_>,
+    other: &Server<'_>,
     path: &str,
 ) -> Diagnostic {
     let ExclusiveFile { directive, noun, effect } = file;
-    let first_name = describe_server(model, first);
-    let other_name = describe_server(model, other);
-    let host = &model.host(other.node.host).name.value;
-    let same_deployment =
-        !model.peers.declares(other.node) && first.deployment.owner() == other.deployment.owner();
+    let first_name = describe_server(cx.fleet, first);
+    let other_name = describe_server(cx.fleet, other);
+    let host = &cx.fleet.host(other.node.host).name.value;
+    let same_deployment = !cx.fleet.peers.declares(other.node) && first.set.owner() == other.set.owner();
     let subject = if same_deployment {
         format!("several nodes of {first_name}")
     } else {
@@ -89,16 +89,16 @@ fn diagnostic(
     };
     let span = other.setting_or_node_span(directive);
     let related = first.setting_or_node_span(directive);
-    let mut diagnostic =
-        Diagnostic::new(RULE, span, format!("{subject} share the {noun} {path} on `{host}`"))
-            .note(effect)
-            .owned_by(other.deployment.owner());
+    let mut diagnostic = cx
+        .finding(span, format!("{subject} share the {noun} {path} on `{host}`"))
+        .note(effect)
+        .owned_by(other.set.owner());
     if span != related {
         diagnostic = diagnostic.related(related, format!("the {noun} of {first_name}"));
     }
     // A shared socket sends clients to the wrong data. That is only certain if cachewright starts the servers:
     // otherwise, a flag may override the line.
-    if directive == UNIXSOCKET && model.knowledge.known.has(Fact::Rendered) {
+    if directive == UNIXSOCKET && cx.fleet.knowledge.known.has(Fact::Rendered) {
         diagnostic.level = Level::Error;
     }
     diagnostic.help(if same_deployment {
@@ -109,12 +109,8 @@ fn diagnostic(
 }
 
 /// Names an existing server by itself, and a server of a spec by its deployment.
-fn describe_server(model: &Model, server: &EffectiveConfig<'_>) -> String {
-    if model.peers.declares(server.node) {
-        format!("`{}`", server.node.id)
-    } else {
-        server.deployment.to_string()
-    }
+fn describe_server(fleet: &Fleet<'_>, server: &Server<'_>) -> String {
+    if fleet.peers.declares(server.node) { format!("`{}`", server.node.id) } else { server.set.to_string() }
 }
 
 #[cfg(test)]

@@ -1,23 +1,23 @@
 //! Detects a `net.core.somaxconn` below the listen backlog that a server requests.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, HostId, Model, ReadConfig};
+use crate::nodes::memcached_on_machine;
+use cachewright_diagnostic::{Diagnostic, Span};
+use cachewright_model::{Fleet, HostId, Server};
 use cachewright_servers::names::{LISTEN_BACKLOG, TCP_BACKLOG};
 
-use crate::memcached::MemcachedServer;
 use crate::nodes::{ServersByMachine, kernel_setting};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
+checks!(Fleet(check));
 
 const SOMAXCONN: &str = "net.core.somaxconn";
 /// The kernel's own default since 5.4.
 const KERNEL_DEFAULT: i128 = 4096;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    let machines = ServersByMachine::new(model);
-    diagnostics
-        .extend((0..model.hosts.len()).filter_map(|index| diagnostic(model, &machines, HostId(index))));
+fn check(cx: &Context<'_>) {
+    let machines = ServersByMachine::new(cx.fleet);
+    cx.report_all((0..cx.fleet.hosts.len()).filter_map(|index| diagnostic(cx, &machines, HostId(index))));
 }
 
 /// The listen backlog that a server requests. `length` comes first, so that `max` finds the longest.
@@ -30,46 +30,47 @@ struct ListenBacklog {
 }
 
 fn listen_backlogs(
-    model: &Model,
+    fleet: &Fleet<'_>,
     machines: &ServersByMachine<'_>,
     host: HostId,
 ) -> impl Iterator<Item = ListenBacklog> {
     let redis = machines.on_host(host).iter().filter_map(redis_backlog);
-    redis.chain(MemcachedServer::on_machine(model, host).filter_map(memcached_backlog))
+    redis.chain(memcached_on_machine(fleet, host).filter_map(memcached_backlog))
 }
 
-fn redis_backlog(server: &EffectiveConfig<'_>) -> Option<ListenBacklog> {
+fn redis_backlog(server: &Server<'_>) -> Option<ListenBacklog> {
     Some(ListenBacklog {
-        length: server.number(TCP_BACKLOG)?,
-        subject: server.deployment.to_string(),
+        length: server.config.number(TCP_BACKLOG)?,
+        subject: server.set.to_string(),
         option: TCP_BACKLOG,
-        span: server.span(TCP_BACKLOG),
+        span: server.config.span(TCP_BACKLOG),
     })
 }
 
-fn memcached_backlog(server: MemcachedServer<'_>) -> Option<ListenBacklog> {
+fn memcached_backlog(server: Server<'_>) -> Option<ListenBacklog> {
     Some(ListenBacklog {
         length: server.effective_number(LISTEN_BACKLOG)?.into(),
-        subject: format!("`{}`", server.deployment_name()),
+        subject: format!("`{}`", server.set.name.as_str()),
         option: LISTEN_BACKLOG,
-        span: server.option(LISTEN_BACKLOG).map(|setting| server.span(setting)),
+        span: server.option(LISTEN_BACKLOG).map(|setting| server.span_of(setting)),
     })
 }
 
-fn diagnostic(model: &Model, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
-    let sysctl = kernel_setting(model, host, SOMAXCONN)?;
+fn diagnostic(cx: &Context<'_>, machines: &ServersByMachine<'_>, host: HostId) -> Option<Diagnostic> {
+    let sysctl = kernel_setting(cx.fleet, host, SOMAXCONN)?;
     let limit: i128 = sysctl.value.trim().parse().ok()?;
     let ListenBacklog { length: requested, subject, option, span } =
-        listen_backlogs(model, machines, host).max()?;
+        listen_backlogs(cx.fleet, machines, host).max()?;
     if limit >= requested {
         return None;
     }
     let suggested = requested.max(KERNEL_DEFAULT).to_string();
     let title = format!(
         "`{}` only queues {limit} new connections, but {subject} asks for {requested} (`{option}`)",
-        model.host(host).name.value
+        cx.fleet.host(host).name.value
     );
-    let mut diagnostic = Diagnostic::new(RULE, sysctl.span, title)
+    let mut diagnostic = cx
+        .finding(sysctl.span, title)
         .help(format!("set `{SOMAXCONN}` to {suggested} on the host, and write `{suggested}` here"))
         .note("if many clients reconnect at once, those that do not fit into the queue retry seconds later")
         .unsafe_fix(sysctl.span, suggested);

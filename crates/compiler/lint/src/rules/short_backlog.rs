@@ -1,46 +1,54 @@
 //! Detects a replication backlog that overflows or expires before a broken link is detected, which forces a full
 //! sync.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_diagnostic::{Diagnostic, Span, Spanned};
+use cachewright_model::Server;
+use cachewright_model::ServerSet;
 use cachewright_servers::names::{REPL_BACKLOG_SIZE, REPL_BACKLOG_TTL, REPL_TIMEOUT};
 use cachewright_servers::value::format_size;
 
 use crate::nodes::{describe_nodes, group_by_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("short-backlog", group: Durability, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Servers(check));
 
 const MEGABYTE: i128 = 1 << 20;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| deployment.has_replicas()) {
-        if let Some(rate) = deployment.write_rate_per_primary() {
-            for (span, nodes) in group_by_span(deployment, |server| small_size_span(server, rate)) {
-                diagnostics.extend(size_diagnostic(span, &nodes, rate));
-            }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if !set.has_replicas() {
+        return;
+    }
+    if let Some(rate) = set.write_rate_per_primary() {
+        for (span, nodes) in group_by_span(set, |server| small_size_span(server, rate)) {
+            cx.report_all(size_diagnostic(cx, span, &nodes, rate));
         }
-        for (span, nodes) in group_by_span(deployment, short_ttl_span) {
-            diagnostics.extend(ttl_diagnostic(span, &nodes));
-        }
+    }
+    for (span, nodes) in group_by_span(set, short_ttl_span) {
+        cx.report_all(ttl_diagnostic(cx, span, &nodes));
     }
 }
 
 /// The bytes that are written, at `rate` bytes a second, before a broken link times out.
-fn needed_size(server: &EffectiveConfig<'_>, rate: u64) -> Option<i128> {
-    Some(i128::from(rate) * server.number(REPL_TIMEOUT)?)
+fn needed_size(server: &Server<'_>, rate: u64) -> Option<i128> {
+    Some(i128::from(rate) * server.config.number(REPL_TIMEOUT)?)
 }
 
 /// If the backlog is too small, the span of its size, or else of the write rate.
-fn small_size_span(server: &EffectiveConfig<'_>, rate: Spanned<u64>) -> Option<Span> {
-    let is_too_small = server.number(REPL_BACKLOG_SIZE)? < needed_size(server, rate.value)?;
-    is_too_small.then(|| server.span(REPL_BACKLOG_SIZE).unwrap_or(rate.span))
+fn small_size_span(server: &Server<'_>, rate: Spanned<u64>) -> Option<Span> {
+    let is_too_small = server.config.number(REPL_BACKLOG_SIZE)? < needed_size(server, rate.value)?;
+    is_too_small.then(|| server.config.span(REPL_BACKLOG_SIZE).unwrap_or(rate.span))
 }
 
-fn size_diagnostic(span: Span, nodes: &[EffectiveConfig<'_>], rate: Spanned<u64>) -> Option<Diagnostic> {
+fn size_diagnostic(
+    cx: &Context<'_>,
+    span: Span,
+    nodes: &[Server<'_>],
+    rate: Spanned<u64>,
+) -> Option<Diagnostic> {
     let server = nodes.first()?;
-    let size = server.number(REPL_BACKLOG_SIZE)?;
-    let timeout = server.number(REPL_TIMEOUT)?;
+    let size = server.config.number(REPL_BACKLOG_SIZE)?;
+    let timeout = server.config.number(REPL_TIMEOUT)?;
     let rounded_up = (needed_size(server, rate.value)? + MEGABYTE - 1) / MEGABYTE * MEGABYTE;
     let suggested = format_size(u64::try_from(rounded_up).ok()?);
 
@@ -49,7 +57,7 @@ fn size_diagnostic(span: Span, nodes: &[EffectiveConfig<'_>], rate: Spanned<u64>
         describe_nodes(nodes),
         describe_capacity(size, i128::from(rate.value))
     );
-    let mut diagnostic = Diagnostic::new(RULE, span, title)
+    let mut diagnostic = cx.finding(span, title)
         .help(format!("write `{REPL_BACKLOG_SIZE} = \"{suggested}\"` or more, or lower `{REPL_TIMEOUT}`"))
         .note(format!(
             "{} a second for {timeout} seconds is {suggested}; a replica that misses more than the {} in the backlog needs a full sync",
@@ -59,33 +67,34 @@ fn size_diagnostic(span: Span, nodes: &[EffectiveConfig<'_>], rate: Spanned<u64>
     if span != rate.span {
         diagnostic = diagnostic.related(rate.span, "the write rate is set here");
     }
-    Some(diagnostic.owned_by(&server.deployment.name))
+    Some(diagnostic)
 }
 
 /// The span of a `repl-backlog-ttl` that is shorter than `repl-timeout`.
-fn short_ttl_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let ttl = server.number(REPL_BACKLOG_TTL)?;
+fn short_ttl_span(server: &Server<'_>) -> Option<Span> {
+    let ttl = server.config.number(REPL_BACKLOG_TTL)?;
     // With 0, the server never frees the backlog.
-    let expires_too_soon = ttl > 0 && ttl < server.number(REPL_TIMEOUT)?;
-    if expires_too_soon { server.span(REPL_BACKLOG_TTL) } else { None }
+    let expires_too_soon = ttl > 0 && ttl < server.config.number(REPL_TIMEOUT)?;
+    if expires_too_soon { server.config.span(REPL_BACKLOG_TTL) } else { None }
 }
 
-fn ttl_diagnostic(span: Span, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
+fn ttl_diagnostic(cx: &Context<'_>, span: Span, nodes: &[Server<'_>]) -> Option<Diagnostic> {
     let server = nodes.first()?;
-    let ttl = server.number(REPL_BACKLOG_TTL)?;
-    let timeout = server.number(REPL_TIMEOUT)?;
+    let ttl = server.config.number(REPL_BACKLOG_TTL)?;
+    let timeout = server.config.number(REPL_TIMEOUT)?;
     let title = format!(
         "{} frees its backlog {ttl} seconds after it loses its last replica, which may only reconnect after {timeout} seconds",
         describe_nodes(nodes)
     );
-    let diagnostic = Diagnostic::new(RULE, span, title)
+    let diagnostic = cx
+        .finding(span, title)
         .suggest(
             format!("use at least {timeout} (`{REPL_TIMEOUT}`), such as the default"),
             REPL_BACKLOG_TTL,
             3600,
         )
         .note("without the backlog, the replica needs a full sync");
-    Some(diagnostic.owned_by(&server.deployment.name))
+    Some(diagnostic)
 }
 
 /// Describes how many seconds of writes a backlog holds.

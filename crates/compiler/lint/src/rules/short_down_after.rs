@@ -1,13 +1,15 @@
 //! Detects failure timeouts so short that a busy but healthy server triggers a failover.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Help, Span, Suggestion};
-use cachewright_model::{Model, Monitor};
+use cachewright_diagnostic::Spanned;
+use cachewright_diagnostic::{Diagnostic, Help, Span, Suggestion};
+use cachewright_model::Monitor;
 use cachewright_servers::names::{CLUSTER_NODE_TIMEOUT, DOWN_AFTER_MILLISECONDS};
 
-use crate::failover::{monitored_deployments, numeric_sentinel_setting, sentinel_suggestion};
-use crate::rule;
+use crate::failover::{monitored_deployments, sentinel_suggestion};
+use crate::{Context, checks, rule};
 
 rule!("short-down-after", group: Topology, level: Warning, enabled: ByDefault, needs: Settings | Roles);
+checks!(Fleet(check));
 
 /// Sentinel pings servers once a second (`SENTINEL_PING_PERIOD`).
 const MIN_DOWN_AFTER_MS: i128 = 1000;
@@ -15,34 +17,36 @@ const MIN_DOWN_AFTER_MS: i128 = 1000;
 /// Cluster nodes check each other ten times a second. This leaves room for a lost ping, its retry and a busy server.
 const MIN_NODE_TIMEOUT_MS: i128 = 500;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, monitor, _) in monitored_deployments(model) {
-        if let Some((timeout_ms, span)) = numeric_sentinel_setting(monitor, DOWN_AFTER_MILLISECONDS) {
-            let name = &deployment.name.value;
-            diagnostics.extend(check_timeout(
-                DOWN_AFTER_MILLISECONDS,
-                name,
-                i128::from(timeout_ms),
-                Some(monitor),
+fn check(cx: &Context<'_>) {
+    for (set, monitor, _) in monitored_deployments(cx.fleet) {
+        if let Some(Spanned { value: timeout_ms, span }) = monitor.number(DOWN_AFTER_MILLISECONDS) {
+            let name = &set.name.value;
+            cx.report_all(check_timeout(cx, DOWN_AFTER_MILLISECONDS, name, timeout_ms, Some(monitor), span));
+        }
+    }
+    for servers in cx.fleet.clusters() {
+        let mut found = Vec::new();
+        for server in servers.servers() {
+            let Some(timeout_ms) = server.config.configured_integer(CLUSTER_NODE_TIMEOUT) else { continue };
+            let span = server.setting_or_node_span(CLUSTER_NODE_TIMEOUT);
+            found.extend(check_timeout(
+                cx,
+                CLUSTER_NODE_TIMEOUT,
+                &servers.name.value,
+                timeout_ms,
+                None,
                 span,
             ));
         }
-    }
-    for servers in model.clusters() {
-        let mut found = Vec::new();
-        for server in servers.configs() {
-            let Some(timeout_ms) = server.configured_integer(CLUSTER_NODE_TIMEOUT) else { continue };
-            let span = server.setting_or_node_span(CLUSTER_NODE_TIMEOUT);
-            found.extend(check_timeout(CLUSTER_NODE_TIMEOUT, &servers.name.value, timeout_ms, None, span));
-        }
         // Nodes that share the line give identical findings.
         found.dedup();
-        diagnostics.extend(found);
+        cx.report_all(found);
     }
 }
 
 /// Checks the timeout `option` of the deployment `name`. `monitor` is `None` for a cluster.
 fn check_timeout(
+    cx: &Context<'_>,
     option: &str,
     name: &str,
     timeout_ms: i128,
@@ -63,7 +67,7 @@ fn check_timeout(
         None => Suggestion::set(option, seconds * 1000),
     };
     Some(
-        Diagnostic::new(RULE, span, title)
+        cx.finding(span, title)
             .help(Help::new(format!("wait {seconds} seconds"), suggestion))
             .note("a slow command or the fork for a snapshot can block a healthy server for that long")
             .owned_by(name),

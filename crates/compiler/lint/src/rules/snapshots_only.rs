@@ -1,14 +1,15 @@
 //! Detects a store or queue that relies on infrequent RDB snapshots alone, so that a crash loses many writes.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
+use cachewright_diagnostic::{Diagnostic, Span};
+use cachewright_model::{Server, ServerSet, Topology};
 use cachewright_servers::names::{APPENDONLY, CLUSTER_NODE_TIMEOUT, DOWN_AFTER_MILLISECONDS, SAVE};
 use cachewright_servers::value::SavePoint;
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("snapshots-only", group: Durability, level: Warning, enabled: ByDefault, needs: Intent);
+checks!(Servers(check));
 
 /// Snapshots this frequent suggest that the user has weighed the loss and accepts it.
 const MAX_SAVE_INTERVAL_SECS: i64 = 300;
@@ -17,45 +18,45 @@ const RESTART_DELAY_MS: i128 = 5000;
 /// Milliseconds after which Sentinel considers a server down by default (sentinel.c).
 const DEFAULT_DOWN_AFTER_MS: i128 = 30_000;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let Some(purpose) = durable_purpose(deployment) else { continue };
-        for (span, nodes) in group_by_span(deployment, |server| violation_span(server, purpose.span)) {
-            diagnostics.extend(diagnostic(deployment, purpose.span, span, &nodes));
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    let Some(purpose) = durable_purpose(set) else { return };
+    for (span, nodes) in group_by_span(set, |server| violation_span(server, purpose.span)) {
+        cx.report_all(diagnostic(cx, set, purpose.span, span, &nodes));
     }
 }
 
 /// If a server only has infrequent snapshots, the span of `save`, or else of `appendonly` or the purpose.
-fn violation_span(server: &EffectiveConfig<'_>, purpose: Span) -> Option<Span> {
-    let saves_too_rarely = server.is_rdb_only() && describe_loss(&server.save_points()?).is_some();
+fn violation_span(server: &Server<'_>, purpose: Span) -> Option<Span> {
+    let saves_too_rarely =
+        server.config.is_rdb_only() && describe_loss(&server.config.save_points()?).is_some();
     if !saves_too_rarely {
         return None;
     }
-    Some(server.span(SAVE).or_else(|| server.span(APPENDONLY)).unwrap_or(purpose))
+    Some(server.config.span(SAVE).or_else(|| server.config.span(APPENDONLY)).unwrap_or(purpose))
 }
 
 fn diagnostic(
-    deployment: &Deployment,
+    cx: &Context<'_>,
+    set: &ServerSet,
     purpose: Span,
     span: Span,
-    nodes: &[EffectiveConfig<'_>],
+    nodes: &[Server<'_>],
 ) -> Option<Diagnostic> {
-    let lost = describe_loss(&nodes.first()?.save_points()?)?;
+    let lost = describe_loss(&nodes.first()?.config.save_points()?)?;
     let title = format!("a crash of {} loses {lost}: it only saves snapshots", describe_nodes(nodes));
-    let mut diagnostic = Diagnostic::new(RULE, span, title)
+    let mut diagnostic = cx.finding(span, title)
         .help("write `appendonly = true` under `config`: you then lose about a second of writes if the machine crashes");
     if span != purpose {
         diagnostic = diagnostic.related(purpose, "the purpose is set here");
     }
-    if deployment.has_replicas()
-        && let Some(late_detection) = late_detection(deployment, nodes)
+    if set.has_replicas()
+        && let Some(late_detection) = late_detection(set, nodes)
     {
         diagnostic = diagnostic.note(format!(
             "its unit restarts it after 5 seconds, but {late_detection}: it comes back with the old snapshot, and its replicas copy that"
         ));
     }
-    Some(diagnostic.owned_by(&deployment.name))
+    Some(diagnostic)
 }
 
 /// Describes what a crash loses; `None` if snapshots are frequent enough.
@@ -74,19 +75,19 @@ fn describe_loss(points: &[SavePoint]) -> Option<String> {
 }
 
 /// Describes the failure detection timeout, if the server restarts before it elapses.
-fn late_detection(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<String> {
-    let (name, detector, timeout) = match &deployment.topology {
+fn late_detection(set: &ServerSet, nodes: &[Server<'_>]) -> Option<String> {
+    let (name, detector, timeout) = match &set.topology {
         Topology::Sentinel { monitor, .. } => {
             let name = DOWN_AFTER_MILLISECONDS;
             let timeout = match monitor.settings.get(name) {
-                Some(setting) => setting.first_arg()?.parse().ok()?,
+                Some(setting) => setting.first_word()?.parse().ok()?,
                 None => DEFAULT_DOWN_AFTER_MS,
             };
             (name, "Sentinel", timeout)
         }
         Topology::Cluster { .. } => {
             let name = CLUSTER_NODE_TIMEOUT;
-            (name, "the cluster", nodes.first()?.number(name)?)
+            (name, "the cluster", nodes.first()?.config.number(name)?)
         }
         Topology::Standalone | Topology::Replicated { .. } => return None,
     };

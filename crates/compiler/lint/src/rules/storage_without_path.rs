@@ -1,27 +1,27 @@
 //! Detects memcached `ext_*` options without `ext_path`, which enables extstore.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_model::Server;
 use cachewright_servers::names::EXT_PATH;
 
-use crate::memcached::MemcachedServer;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 // A running server does not report `ext_path`.
 rule!("storage-without-path", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings & Lines | Spec);
+checks!(Memcached(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for server in MemcachedServer::all(model).filter(|server| server.lacks(EXT_PATH)) {
-        for option in server.node.overrides.list().filter(|option| option.name.starts_with("ext_")) {
-            let span = server.span(option);
-            let title =
-                format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.deployment_name());
-            diagnostics.push(
-                Diagnostic::new(RULE, span, title)
-                    .suggest("remove the option, or add a storage file", EXT_PATH, "FILE:SIZE")
-                    .owned_by(server.deployment_name()),
-            );
-        }
+fn check(cx: &Context<'_>, server: Server<'_>) {
+    if !server.config.is_unset(EXT_PATH) {
+        return;
+    }
+    for option in server.node.config.settings.own.list().filter(|option| option.name.starts_with("ext_")) {
+        let span = server.span_of(option);
+        let title =
+            format!("`{}` has no effect: `{}` has no `ext_path`", option.name, server.set.name.as_str());
+        cx.report(cx.finding(span, title).suggest(
+            "remove the option, or add a storage file",
+            EXT_PATH,
+            "FILE:SIZE",
+        ));
     }
 }
 

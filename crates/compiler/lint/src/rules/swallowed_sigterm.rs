@@ -1,19 +1,19 @@
 //! Detects a shell that keeps the stop signal of a container from a server with data to save.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::runtime::Storage;
-use cachewright_model::{Model, ReadConfig};
 
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("swallowed-sigterm", group: Durability, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_server(cx, server));
 }
 
-fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     // systemd signals every process of a unit.
     if !server.runtime.is_container() {
         return None;
@@ -26,11 +26,9 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
     }
     let title =
         format!("{server} cannot shut down cleanly: the shell that starts it does not pass on SIGTERM");
-    Some(Diagnostic::new(RULE, command, title).help("put `exec` before the command").note(
-        if config.is_rdb_only() {
-            "every stop ends in SIGKILL, which loses the writes since the last snapshot"
-        } else {
-            "every stop waits for the grace period and ends in SIGKILL"
-        },
-    ))
+    Some(cx.finding(command, title).help("put `exec` before the command").note(if config.is_rdb_only() {
+        "every stop ends in SIGKILL, which loses the writes since the last snapshot"
+    } else {
+        "every stop waits for the grace period and ends in SIGKILL"
+    }))
 }

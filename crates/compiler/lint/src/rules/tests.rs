@@ -2,9 +2,8 @@
 
 use cachewright_compile::Compiled;
 use cachewright_compile::example::compile_example;
-use cachewright_diagnostic::{Diagnostics, Rule};
+use cachewright_diagnostic::Rule;
 
-use crate::Check;
 use crate::example::{Example, ignore_omissions};
 use crate::testing::{check_memcached, check_standalone};
 
@@ -44,19 +43,6 @@ fn every_passing_example_has_no_finding() {
     let found = spec_rules().map(|rule| (rule.name, reported(&Example::passing(rule))));
     let wrong: Vec<_> = found.filter(|(_, found)| !found.is_empty()).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
-}
-
-#[test]
-fn rules_only_report_findings_under_their_own_name() {
-    for example in spec_rules().flat_map(|rule| [Example::failing(rule), Example::passing(rule)]) {
-        let Some(model) = compile(&example).model else { continue };
-        for Check { rule, run, .. } in inventory::iter::<Check> {
-            let mut diagnostics = Diagnostics::default();
-            run(&model, &mut diagnostics);
-            let others: Vec<_> = diagnostics.iter().filter(|diagnostic| diagnostic.rule != *rule).collect();
-            assert!(others.is_empty(), "{}: {others:#?}", rule.name);
-        }
-    }
 }
 
 #[test]

@@ -1,14 +1,14 @@
 //! Detects a cluster with too few primaries to elect a replacement when one fails.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::failover::MIN_PRIMARIES;
 use cachewright_model::{Model, Topology};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("too-few-shards", group: Topology, level: Error, enabled: Always, needs: Shards & SelfManaged);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for deployment in model.servers() {
         let Topology::Cluster { shards } = &deployment.topology else { continue };
         if shards.len() >= MIN_PRIMARIES {
@@ -20,8 +20,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             "the cluster `{}` has {count}, but needs at least {MIN_PRIMARIES}",
             deployment.name.value
         );
-        diagnostics.push(
-            Diagnostic::new(RULE, span, title)
+        cx.report(
+            cx.finding(span, title)
                 .help("write `shards = 3` or more, or use `topology = \"sentinel\"` for one data set")
                 .note(
                     "a failover needs a majority of all primaries; redis-cli refuses to create such a cluster",

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned};
-use cachewright_model::{Deployment, HostId, Model, Node};
+use cachewright_diagnostic::{Diagnostic, Span, Spanned};
+use cachewright_model::{Fleet, HostId, Node, ServerSet};
 use cachewright_servers::names::IO_THREADS;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("too-many-io-threads", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);
+checks!(Fleet(check));
 
 /// A machine with declared CPUs, and its servers with several threads.
 struct MachineThreads<'m> {
@@ -18,14 +19,14 @@ struct MachineThreads<'m> {
 }
 
 struct ServerThreads<'m> {
-    deployment: &'m str,
+    set: &'m str,
     io_threads: i128,
     span: Span,
 }
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     let mut reported: BTreeSet<Span> = BTreeSet::new();
-    for machine in machines(model).into_values() {
+    for machine in machines(cx.fleet).into_values() {
         let sum: i128 = machine.servers.iter().map(|server| server.io_threads).sum();
         if sum <= i128::from(machine.cpus.value) {
             continue;
@@ -33,23 +34,23 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         let Some(largest) = machine.servers.iter().max_by_key(|server| server.io_threads) else { continue };
         // One line can set the threads on many machines.
         if reported.insert(largest.span) {
-            diagnostics.push(diagnostic(model, &machine, largest, sum));
+            cx.report(diagnostic(cx, &machine, largest, sum));
         }
     }
 }
 
 fn diagnostic(
-    model: &Model,
+    cx: &Context<'_>,
     machine: &MachineThreads<'_>,
     largest: &ServerThreads<'_>,
     sum: i128,
 ) -> Diagnostic {
-    let host = &model.host(machine.host).name.value;
+    let host = &cx.fleet.host(machine.host).name.value;
     let cpus = machine.cpus.value;
     let unit = if cpus == 1 { "CPU" } else { "CPUs" };
     let is_only_server = machine.servers.len() == 1;
     let title = if is_only_server {
-        format!("`{}` has {sum} I/O threads, but `{host}` only has {cpus} {unit}", largest.deployment)
+        format!("`{}` has {sum} I/O threads, but `{host}` only has {cpus} {unit}", largest.set)
     } else {
         format!("the servers of `{host}` have {sum} I/O threads in total, but it only has {cpus} {unit}")
     };
@@ -64,48 +65,48 @@ fn diagnostic(
         )
     };
     let mut diagnostic =
-        Diagnostic::new(RULE, largest.span, title).related(machine.cpus.span, "its CPUs").help(help).note(
+        cx.finding(largest.span, title).related(machine.cpus.span, "its CPUs").help(help).note(
             "a thread that waits for a CPU delays all others, so the server is slower than with one thread",
         );
     if !is_only_server {
         let all: Vec<String> = machine
             .servers
             .iter()
-            .map(|server| format!("{} of `{}`", server.io_threads, server.deployment))
+            .map(|server| format!("{} of `{}`", server.io_threads, server.set))
             .collect();
         diagnostic = diagnostic.note(all.join(", "));
     }
-    let owners: BTreeSet<&str> = machine.servers.iter().map(|server| server.deployment).collect();
-    if owners.len() == 1 { diagnostic.owned_by(largest.deployment) } else { diagnostic }
+    let owners: BTreeSet<&str> = machine.servers.iter().map(|server| server.set).collect();
+    if owners.len() == 1 { diagnostic.owned_by(largest.set) } else { diagnostic }
 }
 
 /// Each machine that declares its CPUs, by address, with its servers that have several I/O threads.
-fn machines(model: &Model) -> BTreeMap<&str, MachineThreads<'_>> {
+fn machines<'m>(fleet: &Fleet<'m>) -> BTreeMap<&'m str, MachineThreads<'m>> {
     let mut machines: BTreeMap<&str, MachineThreads<'_>> = BTreeMap::new();
-    for (index, host) in model.hosts.iter().enumerate() {
+    for (index, host) in fleet.hosts.iter().enumerate() {
         let Some(cpus) = host.spec.cpus else { continue };
         let new = MachineThreads { cpus, host: HostId(index), servers: Vec::new() };
         // Hosts with the same address are one machine. If they disagree, the larger number counts.
-        let known = machines.get(model.machine_address(HostId(index)));
+        let known = machines.get(fleet.machine_address(HostId(index)));
         if known.is_none_or(|known| known.cpus.value < cpus.value) {
-            machines.insert(model.machine_address(HostId(index)), new);
+            machines.insert(fleet.machine_address(HostId(index)), new);
         }
     }
-    for deployment in model.servers().filter(|deployment| deployment.all_nodes_resolved) {
-        for node in &deployment.nodes {
-            let Some(machine) = machines.get_mut(model.machine_address(node.host)) else { continue };
-            let Some(io_threads) = effective_io_threads(deployment, node) else { continue };
-            let span = deployment.config_for(node).setting_or_node_span(IO_THREADS);
-            machine.servers.push(ServerThreads { deployment: &deployment.name.value, io_threads, span });
+    for set in fleet.servers().filter(|set| set.all_nodes_resolved) {
+        for node in &set.nodes {
+            let Some(machine) = machines.get_mut(fleet.machine_address(node.host)) else { continue };
+            let Some(io_threads) = effective_io_threads(set, node) else { continue };
+            let span = node.setting_or_node_span(IO_THREADS);
+            machine.servers.push(ServerThreads { set: &set.name.value, io_threads, span });
         }
     }
     machines
 }
 
 /// The I/O threads of a server, if it has more than the main one.
-fn effective_io_threads<'m>(servers: &'m Deployment, node: &'m Node) -> Option<i128> {
-    let number = servers.config_for(node).configured_integer(IO_THREADS)?;
-    let facts = servers.config_for(node).setting(IO_THREADS)?.directive?.at(servers.target.versions.last);
+fn effective_io_threads<'m>(servers: &'m ServerSet, node: &'m Node) -> Option<i128> {
+    let number = node.config.configured_integer(IO_THREADS)?;
+    let facts = node.config.setting(IO_THREADS)?.directive?.at(servers.target.versions.last);
     // Some versions silently lower a number above their maximum.
     let clamped = facts.and_then(|facts| facts.clamp).map_or(number, |(_, max)| number.min(max));
     (clamped > 1).then_some(clamped)

@@ -7,56 +7,57 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Level, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Level, quoted_list};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, is_host};
-use cachewright_model::{Deployment, Model, Node, Origin, Setting, SettingValue};
+use cachewright_model::{ConfigValue, Node, Origin, ServerSet};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
     ANNOUNCE_IP, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE, RESOLVE_HOSTNAMES,
 };
 use cachewright_servers::value::Value;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("unannounced-hostname", group: Topology, level: Error, enabled: ByDefault, needs: Roles | Addresses);
+checks!(Fleet(check));
 
 /// The title names up to this many nodes, and otherwise says how many there are.
 const MAX_LISTED_NODES: usize = 3;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     let mut reported = BTreeSet::new();
-    let voting = model.links_where(|kind| matches!(kind, LinkKind::Voting { .. }));
-    diagnostics
-        .extend(voting.iter().filter_map(check_sentinels).filter(|found| reported.insert(found.span())));
-    for servers in model.clusters() {
-        if !servers.has_invalid(&[
-            CLUSTER_PREFERRED_ENDPOINT_TYPE,
-            CLUSTER_ANNOUNCE_HOSTNAME,
-            "config",
-            "profiles",
-        ]) {
-            diagnostics.extend(check_cluster(model, servers));
-            diagnostics.extend(check_tls_cluster(model, servers));
+    let voting = cx.fleet.links_where(|kind| matches!(kind, LinkKind::Voting { .. }));
+    cx.report_all(
+        voting
+            .iter()
+            .filter_map(|item| check_sentinels(cx, item))
+            .filter(|found| reported.insert(found.span())),
+    );
+    for servers in cx.fleet.clusters() {
+        if !servers.is_unknown(&[CLUSTER_PREFERRED_ENDPOINT_TYPE, CLUSTER_ANNOUNCE_HOSTNAME]) {
+            cx.report_all(check_cluster(cx, servers));
+            cx.report_all(check_tls_cluster(cx, servers));
         }
     }
 }
 
 /// Reports a sentinel that announces a host name to one that does not resolve names, and so drops its messages
 /// (`sentinelProcessHelloMessage`).
-fn check_sentinels(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_sentinels(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     let Link { client, server, .. } = link;
-    let announced = server.sentinel_directive(ANNOUNCE_IP)?;
+    let announced = server.config.sentinel_directive(ANNOUNCE_IP)?;
     // A derived setting is what cachewright would write for a spec. An existing sentinel does not have it.
     if server.peer().is_some() && matches!(announced.origin, Origin::Derived(..)) {
         return None;
     }
-    let address = single_argument(announced)?;
-    let is_hostname = is_host(&address) && address.parse::<IpAddr>().is_err();
+    let address = announced.text()?;
+    let is_hostname = is_host(address) && address.parse::<IpAddr>().is_err();
     if !is_hostname || may_resolve_hostnames(client) {
         return None;
     }
     let title = format!("{client} ignores {server}, which announces a host name: `resolve-hostnames` is off");
-    let diagnostic = Diagnostic::new(RULE, announced.origin.span()?, title)
+    let diagnostic = cx
+        .finding(announced.origin.span()?, title)
         .help("turn on `resolve-hostnames` on all sentinels, or announce an IP address")
         .note("a failover needs the votes of a majority of the sentinels");
     Some(Diagnostic { owner: server.owner(), ..diagnostic })
@@ -65,43 +66,34 @@ fn check_sentinels(link: &Link<'_>) -> Option<Diagnostic> {
 /// Whether the sentinel resolves host names, or that is unknown.
 fn may_resolve_hostnames(sentinel: &LinkEnd<'_>) -> bool {
     // Before 6.2, a sentinel resolves every name.
-    let always_resolves = sentinel.config.deployment.target.versions.first < Version::new(6, 2, 0);
+    let always_resolves = sentinel.set.target.versions.first < Version::new(6, 2, 0);
     if always_resolves || sentinel.is_unknown(RESOLVE_HOSTNAMES) {
         return true;
     }
-    let Some(setting) = sentinel.sentinel_directive(RESOLVE_HOSTNAMES) else { return false };
+    let Some(setting) = sentinel.config.sentinel_directive(RESOLVE_HOSTNAMES) else { return false };
     // What a spec would derive is not in the file of an existing sentinel.
     let is_in_file = sentinel.peer().is_none() || !matches!(setting.origin, Origin::Derived(..));
-    is_in_file && single_argument(setting).as_deref() != Some("no")
+    is_in_file && !setting.is(&Value::Bool(false))
 }
 
-/// The value of a sentinel directive with one argument.
-pub(super) fn single_argument(setting: &Setting) -> Option<String> {
-    match &setting.value {
-        SettingValue::Lines(lines) => lines.last()?.first().cloned(),
-        SettingValue::Value(value) => Some(value.to_string()),
-        _ => None,
-    }
+fn prefers_hostname(node: &Node) -> bool {
+    let setting = node.config.setting(CLUSTER_PREFERRED_ENDPOINT_TYPE);
+    setting.is_some_and(|setting| setting.value == ConfigValue::Known(Value::Enum("hostname")))
 }
 
-fn prefers_hostname(servers: &Deployment, node: &Node) -> bool {
-    let setting = servers.setting(node, CLUSTER_PREFERRED_ENDPOINT_TYPE);
-    setting.is_some_and(|setting| setting.value == SettingValue::Value(Value::Enum("hostname")))
-}
-
-fn lacks_hostname(servers: &Deployment, node: &Node) -> bool {
-    let Some(setting) = servers.setting(node, CLUSTER_ANNOUNCE_HOSTNAME) else { return true };
-    matches!(&setting.value, SettingValue::Value(Value::Text(text)) if text.is_empty())
+fn lacks_hostname(node: &Node) -> bool {
+    let Some(setting) = node.config.setting(CLUSTER_ANNOUNCE_HOSTNAME) else { return true };
+    matches!(&setting.value, ConfigValue::Known(Value::Text(text)) if text.is_empty())
 }
 
 /// Reports a cluster with TLS whose nodes have names, but give clients IP addresses although nobody chose that.
-fn check_tls_cluster(model: &Model, servers: &Deployment) -> Option<Diagnostic> {
+fn check_tls_cluster(cx: &Context<'_>, servers: &ServerSet) -> Option<Diagnostic> {
     let tls = servers.tls.as_ref()?;
-    let is_chosen = |node| servers.setting(node, CLUSTER_PREFERRED_ENDPOINT_TYPE).is_some();
-    if servers.platform().is_managed() || servers.nodes.iter().any(is_chosen) {
+    let is_chosen = |node: &Node| node.config.setting(CLUSTER_PREFERRED_ENDPOINT_TYPE).is_some();
+    if servers.platform.is_managed() || servers.nodes.iter().any(is_chosen) {
         return None;
     }
-    let named = servers.nodes.iter().map(|node| model.host(node.host)).find(|host| host.ip().is_none())?;
+    let named = servers.nodes.iter().map(|node| cx.fleet.host(node.host)).find(|host| host.ip().is_none())?;
     let help = if servers.target.versions.first < Version::new(7, 0, 0) {
         "raise `version` to 7.0 or later, where nodes can announce their names"
     } else {
@@ -111,23 +103,20 @@ fn check_tls_cluster(model: &Model, servers: &Deployment) -> Option<Diagnostic> 
         "{servers} uses TLS, but gives clients IP addresses instead of names such as `{}`",
         named.address.value
     );
-    let diagnostic = Diagnostic::new(RULE, tls.span, title)
+    let diagnostic = cx
+        .finding(tls.span, title)
         .help(help)
         .note("clients refuse a certificate that lacks the address that they are given")
         .owned_by(servers.owner());
     Some(Diagnostic { level: Level::Warning, ..diagnostic })
 }
 
-fn check_cluster(model: &Model, servers: &Deployment) -> Option<Diagnostic> {
-    let redirecting = servers.nodes.iter().find(|node| prefers_hostname(servers, node))?;
-    let unannounced: Vec<&str> = servers
-        .nodes
-        .iter()
-        .filter(|node| lacks_hostname(servers, node))
-        .map(|node| node.id.0.as_str())
-        .collect();
+fn check_cluster(cx: &Context<'_>, servers: &ServerSet) -> Option<Diagnostic> {
+    let redirecting = servers.nodes.iter().find(|node| prefers_hostname(node))?;
+    let unannounced: Vec<&str> =
+        servers.nodes.iter().filter(|node| lacks_hostname(node)).map(|node| node.id.0.as_str()).collect();
     let first = servers.node(unannounced.first()?)?;
-    let host = model.host(first.host);
+    let host = cx.fleet.host(first.host);
     let mut help =
         format!("set `{CLUSTER_ANNOUNCE_HOSTNAME}` for each node to the name by which clients reach it");
     if host.ip().is_none() {
@@ -146,15 +135,11 @@ fn check_cluster(model: &Model, servers: &Deployment) -> Option<Diagnostic> {
     };
     let title = format!("clients of {servers} are redirected to `?` instead of a host name: {reason}");
     Some(
-        Diagnostic::new(
-            RULE,
-            servers.config_for(redirecting).setting_or_node_span(CLUSTER_PREFERRED_ENDPOINT_TYPE),
-            title,
-        )
-        .help(help)
-        .help(format!("or remove `{CLUSTER_PREFERRED_ENDPOINT_TYPE}`: clients then get IP addresses"))
-        .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
-        .owned_by(servers.owner()),
+        cx.finding(redirecting.setting_or_node_span(CLUSTER_PREFERRED_ENDPOINT_TYPE), title)
+            .help(help)
+            .help(format!("or remove `{CLUSTER_PREFERRED_ENDPOINT_TYPE}`: clients then get IP addresses"))
+            .note("clients get \"MOVED 15495 ?:7000\": nodes only know the names that others announce")
+            .owned_by(servers.owner()),
     )
 }
 

@@ -1,49 +1,46 @@
 //! Detects unlimited Pub/Sub output buffers, with which one slow subscriber can exhaust the server's memory.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_diagnostic::Span;
+use cachewright_model::Server;
+use cachewright_model::ServerSet;
 use cachewright_servers::names::{CLIENT_OUTPUT_BUFFER_LIMIT, MAXMEMORY, MAXMEMORY_CLIENTS};
 use cachewright_servers::value::Value;
 
 use crate::nodes::{describe_nodes, group_by_span};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("unbounded-subscribers", group: Memory, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Servers(check));
 
 /// The limit for all clients together, since 7.0.
 const TOTAL_LIMIT: &str = MAXMEMORY_CLIENTS;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        for (span, nodes) in group_by_span(deployment, unlimited_pubsub_buffer_span) {
-            let title = format!(
-                "a subscriber that stops reading can use up all memory of {}",
-                describe_nodes(&nodes)
-            );
-            let has_maxmemory =
-                nodes.iter().any(|server| server.number(MAXMEMORY).is_some_and(|bytes| bytes > 0));
-            let consequence = if has_maxmemory {
-                "its unread messages count towards `maxmemory`: the server evicts keys, then refuses writes"
-            } else {
-                "there is no `maxmemory`: the server grows until the kernel kills it"
-            };
-            diagnostics.push(
-                Diagnostic::new(RULE, span, title)
-                    .help("write `pubsub 32mb 8mb 60`, the default, or a limit that leaves room for the data")
-                    .note(consequence)
-                    .owned_by(&deployment.name),
-            );
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    for (span, nodes) in group_by_span(set, unlimited_pubsub_buffer_span) {
+        let title =
+            format!("a subscriber that stops reading can use up all memory of {}", describe_nodes(&nodes));
+        let has_maxmemory =
+            nodes.iter().any(|server| server.config.number(MAXMEMORY).is_some_and(|bytes| bytes > 0));
+        let consequence = if has_maxmemory {
+            "its unread messages count towards `maxmemory`: the server evicts keys, then refuses writes"
+        } else {
+            "there is no `maxmemory`: the server grows until the kernel kills it"
+        };
+        cx.report(
+            cx.finding(span, title)
+                .help("write `pubsub 32mb 8mb 60`, the default, or a limit that leaves room for the data")
+                .note(consequence),
+        );
     }
 }
 
 /// The span of `client-output-buffer-limit`, if neither its `pubsub` class nor `maxmemory-clients` sets a limit.
-fn unlimited_pubsub_buffer_span(server: &EffectiveConfig<'_>) -> Option<Span> {
-    let limit = server.output_limits()?.pubsub?;
-    let has_total_limit = server.supports(TOTAL_LIMIT)
-        && !matches!(server.value(TOTAL_LIMIT), Some(Value::Bytes(0) | Value::Percent(0)));
+fn unlimited_pubsub_buffer_span(server: &Server<'_>) -> Option<Span> {
+    let limit = server.config.output_limits()?.pubsub?;
+    let has_total_limit = server.config.supports(TOTAL_LIMIT)
+        && !matches!(server.config.value(TOTAL_LIMIT), Some(Value::Bytes(0) | Value::Percent(0)));
     let is_unlimited = limit.hard == 0 && limit.soft == 0 && !has_total_limit;
-    if is_unlimited { server.span(CLIENT_OUTPUT_BUFFER_LIMIT) } else { None }
+    if is_unlimited { server.config.span(CLIENT_OUTPUT_BUFFER_LIMIT) } else { None }
 }
 
 #[cfg(test)]

@@ -1,17 +1,15 @@
 //! Detects disabled checksums on servers that write snapshots, for themselves or for replicas.
 
-use cachewright_diagnostic::Diagnostics;
-use cachewright_model::{Model, ReadConfig};
 use cachewright_servers::names::RDBCHECKSUM;
 
-use crate::rule;
 use crate::threshold::{Condition, Threshold};
+use crate::{Context, checks, rule};
 
 rule!("unchecked-snapshots", group: Durability, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     Threshold {
-        rule: RULE,
         setting: RDBCHECKSUM,
         fails_if: Condition::Off,
         title: |servers, _| format!("{servers} cannot detect damaged snapshots: they have no checksum"),
@@ -19,7 +17,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         suggested_value: true.into(),
         note: None,
     }
-    .check_where(model, diagnostics, |server| {
-        server.deployment.is_server() && (server.deployment.has_replicas() || server.persists() == Some(true))
+    .check_where(cx, |server| {
+        server.set.is_server() && (server.set.has_replicas() || server.config.persists() == Some(true))
     });
 }

@@ -1,29 +1,28 @@
 //! Detects a user whose explicit ACL rules lack keys or commands that its keyspaces need.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
 use cachewright_model::users::{Permissions, RequiredPermissions};
 use cachewright_model::{Application, Deployment, Grant, Model};
 use cachewright_servers::catalog::Version;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("uncovered-keyspace", group: Keyspaces, level: Error, enabled: ByDefault, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for Application { deployment, user, grants, .. } in model.applications().into_values().flatten() {
         if !user.rules_valid {
             continue;
         }
         for grant in grants {
-            let missing = missing_rules(deployment, deployment.permissions(user), grant);
+            let missing = missing_rules(deployment, user.permissions(), grant);
             if !missing.is_empty() {
                 let title = format!(
                     "the rules of `{}` do not cover `{}`",
                     user.name.value, grant.keyspace.name.value
                 );
-                let diagnostic =
-                    Diagnostic::new(RULE, grant.span, title).help(format!("add `{}`", missing.join(" ")));
-                diagnostics.push(
+                let diagnostic = cx.finding(grant.span, title).help(format!("add `{}`", missing.join(" ")));
+                cx.report(
                     diagnostic
                         .help("or remove `rules`, if it needs nothing but its keyspaces")
                         .owned_by(&deployment.name),

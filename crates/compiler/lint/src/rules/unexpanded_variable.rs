@@ -1,23 +1,24 @@
 //! Detects a password that is the name of a variable, because nothing replaces it with the variable's value.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_diagnostic::Diagnostic;
 
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("unexpanded-variable", group: Security, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_server(cx, server));
 }
 
-fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let (first, others) = server.runtime.unexpanded_passwords.split_first()?;
     let title =
         format!("a password of {server} is the name of a variable, not its value: nothing expands it here");
     let help = server.runtime.platform.advice().expand_variable.as_deref()?;
-    let diagnostic = Diagnostic::new(RULE, *first, title)
+    let diagnostic = cx
+        .finding(*first, title)
         .help(help)
         .note("this text is used as the password, and anyone who reads this file knows it");
     Some(others.iter().fold(diagnostic, |diagnostic, other| diagnostic.related(*other, "also not expanded")))

@@ -1,17 +1,15 @@
 //! Detects a `busy-reply-threshold` (`lua-time-limit` before 7.0) of 0, with which a script cannot be killed.
 
-use cachewright_diagnostic::Diagnostics;
-use cachewright_model::Model;
 use cachewright_servers::names::BUSY_REPLY_THRESHOLD;
 
-use crate::rule;
 use crate::threshold::{Condition, Threshold};
+use crate::{Context, checks, rule};
 
 rule!("unkillable-scripts", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     Threshold {
-        rule: RULE,
         setting: BUSY_REPLY_THRESHOLD,
         fails_if: Condition::Equals(0),
         title: |servers, _| format!("a runaway script on {servers} cannot be stopped"),
@@ -19,7 +17,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         suggested_value: 5000.into(),
         note: Some("with 0, the server answers nothing while a script runs, not even SCRIPT KILL"),
     }
-    .check(model, diagnostics);
+    .check(cx);
 }
 
 #[cfg(test)]

@@ -1,15 +1,16 @@
 //! Detects entries of `[lints]` that name neither a rule nor a group.
 
 use cachewright_diagnostic::builtin::UNKNOWN_LINT;
-use cachewright_diagnostic::{Diagnostics, Location, Rule, RuleGroup, UnknownRule};
+use cachewright_diagnostic::{Location, Rule, RuleGroup, UnknownRule};
 use cachewright_model::Model;
 
 use super::invalid_lint::lint_tables;
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!(UNKNOWN_LINT);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for (owner, lints) in lint_tables(model) {
         for name in lints.entries().map(|entry| &entry.name) {
             if Rule::from_name(name).is_some() || RuleGroup::from_name(name).is_some() {
@@ -21,7 +22,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             if let Some(suggestion) = unknown.suggestion {
                 diagnostic = diagnostic.unsafe_fix(name.span, suggestion);
             }
-            diagnostics.push(match owner {
+            cx.report(match owner {
                 Some(owner) => diagnostic.owned_by(owner),
                 None => diagnostic,
             });

@@ -1,61 +1,62 @@
 //! Detects a cache, a queue, an eviction policy or a container limit without `maxmemory`.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use crate::runtime::hosted_runtime;
+use cachewright_diagnostic::{Diagnostic, quoted_list};
 use cachewright_model::spec::Purpose;
-use cachewright_model::{Deployment, EffectiveConfig, Model, Origin, ReadConfig};
+use cachewright_model::{Origin, Server, ServerSet};
 use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::nodes::matching_nodes;
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged | Runtime);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     // An existing server in a container or systemd unit is judged by the memory limit that it runs under.
-    if model.runtime.is_some() {
-        return diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_runtime));
+    if hosted_runtime(cx.fleet).is_some() {
+        return cx
+            .report_all(HostedServer::new(cx.fleet).as_ref().and_then(|server| check_runtime(cx, server)));
     }
-    for deployment in model.servers() {
-        let unlimited = matching_nodes(deployment, |server| lacks_required_limit(deployment, server));
-        let found = diagnostic(deployment, &unlimited);
-        diagnostics
-            .extend(found.map(|found| super::unstated_memory_limit::hides(found, deployment.name.span)));
+    for set in cx.fleet.servers() {
+        let unlimited = matching_nodes(set, |server| lacks_required_limit(set, server));
+        let found = diagnostic(cx, set, &unlimited);
+        cx.report_all(found.map(|found| super::unstated_memory_limit::hides(found, set.name.span)));
     }
 }
 
 /// Whether a server has no limit, although its purpose or policy needs one.
-fn lacks_required_limit(deployment: &Deployment, server: &EffectiveConfig<'_>) -> bool {
-    let is_cache_or_queue = purpose(deployment).is_some_and(|purpose| purpose != Purpose::Store);
-    let is_killed_at_limit = deployment.platform().has_containers()
-        && deployment.spec.container.iter().any(|container| container.memory.is_some());
-    server.bytes(MAXMEMORY) == Some(0)
+fn lacks_required_limit(set: &ServerSet, server: &Server<'_>) -> bool {
+    let is_cache_or_queue = purpose(set).is_some_and(|purpose| purpose != Purpose::Store);
+    let is_killed_at_limit = set.has_memory_limit;
+    server.config.bytes(MAXMEMORY) == Some(0)
         && (is_cache_or_queue || is_killed_at_limit || eviction_policy(server).is_some())
 }
 
-fn purpose(deployment: &Deployment) -> Option<Purpose> {
-    deployment.spec.purpose.map(|purpose| purpose.value)
+fn purpose(set: &ServerSet) -> Option<Purpose> {
+    set.intent.purpose.map(|purpose| purpose.value)
 }
 
 /// The server's `maxmemory-policy`, unless it is `noeviction`.
-fn eviction_policy(server: &EffectiveConfig<'_>) -> Option<&'static str> {
-    server.enum_value(MAXMEMORY_POLICY).filter(|policy| *policy != "noeviction")
+fn eviction_policy(server: &Server<'_>) -> Option<&'static str> {
+    server.config.enum_value(MAXMEMORY_POLICY).filter(|policy| *policy != "noeviction")
 }
 
 /// One finding for all `nodes` of a deployment that lack a limit. `None` if there are none.
-fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<Diagnostic> {
+fn diagnostic(cx: &Context<'_>, set: &ServerSet, nodes: &[Server<'_>]) -> Option<Diagnostic> {
     let server = nodes.first()?;
-    let name = &deployment.name.value;
+    let name = &set.name.value;
     let policy = eviction_policy(server);
     let title = match policy {
         Some(policy) => format!("the policy `{policy}` of `{name}` has no effect: there is no `maxmemory`"),
-        None if purpose(deployment) == Some(Purpose::Queue) => {
+        None if purpose(set) == Some(Purpose::Queue) => {
             format!(
                 "the queue `{name}` has no `maxmemory`: if its workers stop, it grows until the machine runs out of memory"
             )
         }
-        None if purpose(deployment) != Some(Purpose::Cache) => {
+        None if purpose(set) != Some(Purpose::Cache) => {
             format!("`{name}` has no `maxmemory`, so it is killed when it reaches the limit of its container")
         }
         None => {
@@ -64,22 +65,22 @@ fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<
     };
 
     // Point at an explicit `maxmemory 0`, or else at what calls for a limit: the policy or the purpose.
-    let zero_span = server.span(MAXMEMORY);
+    let zero_span = server.config.span(MAXMEMORY);
     let policy_origin =
         if policy.is_some() { server.setting(MAXMEMORY_POLICY).map(|setting| setting.origin) } else { None };
-    let purpose_span = deployment.spec.purpose.map(|purpose| purpose.span);
+    let purpose_span = set.intent.purpose.map(|purpose| purpose.span);
     // Do not point into a profile: other deployments may use it and have a limit.
     let policy_span =
         policy_origin.filter(|origin| !matches!(origin, Origin::Profile(_))).and_then(Origin::span);
-    let span = zero_span.or(policy_span).or(purpose_span).unwrap_or(deployment.name.span);
-    let mut diagnostic = Diagnostic::new(RULE, span, title);
+    let span = zero_span.or(policy_span).or(purpose_span).unwrap_or(set.name.span);
+    let mut diagnostic = cx.finding(span, title);
     if zero_span.is_some() {
         diagnostic = diagnostic.label("0 means no limit");
     }
     if let Some(policy) = policy_origin.and_then(Origin::span).filter(|policy| *policy != span) {
         diagnostic = diagnostic.related(policy, "the policy");
     }
-    if nodes.len() < deployment.nodes.len() {
+    if nodes.len() < set.nodes.len() {
         let names: Vec<&str> = nodes.iter().map(|server| server.node.id.0.as_str()).collect();
         diagnostic = diagnostic.note(format!("there is no `maxmemory` on {}", quoted_list(&names)));
     }
@@ -93,7 +94,7 @@ fn diagnostic(deployment: &Deployment, nodes: &[EffectiveConfig<'_>]) -> Option<
 
 /// Checks an existing server. It needs `maxmemory` if its container or unit has a memory limit, or if it has an
 /// eviction policy.
-fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_runtime(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let config = server.redis()?;
     // Replicas ignore `maxmemory`. If it may be set in a variable or file that the server never reads, that mistake is
     // the one to report.
@@ -103,13 +104,13 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     {
         return None;
     }
-    let policy_span = eviction_policy(&config).and(server.written_at(MAXMEMORY_POLICY));
+    let policy_span = eviction_policy(server).and(server.written_at(MAXMEMORY_POLICY));
     let Some(limit) = server.runtime.memory_limit else {
         // Without a memory limit, only a policy calls for `maxmemory`. An explicit `maxmemory 0` counts as deliberate.
         if policy_span.is_none() || !server.is_unset(MAXMEMORY) {
             return None;
         }
-        return diagnostic(config.deployment, &[config]);
+        return diagnostic(cx, server.set, &[**server]);
     };
     let title = format!(
         "{server} has no `maxmemory`, so it is killed when it reaches its limit of {}",
@@ -117,12 +118,12 @@ fn check_runtime(server: &HostedServer<'_>) -> Option<Diagnostic> {
     );
     let label = "without `maxmemory`, nothing is evicted";
     let diagnostic = match policy_span {
-        None => Diagnostic::new(RULE, limit.span, title),
+        None => cx.finding(limit.span, title),
         // Workloads with different limits can share the ConfigMap with the policy, so report each at its own limit.
         Some(policy) if server.runtime.platform.has_pods() => {
-            Diagnostic::new(RULE, limit.span, title).related(policy, label)
+            cx.finding(limit.span, title).related(policy, label)
         }
-        Some(policy) => Diagnostic::new(RULE, policy, title).label(label).related(limit.span, "its limit"),
+        Some(policy) => cx.finding(policy, title).label(label).related(limit.span, "its limit"),
     };
     let help = if policy_span.is_some() {
         "let it evict keys before that"

@@ -1,18 +1,19 @@
 //! Detects `DEBUG`, `MODULE LOAD` or protected settings enabled for remote clients.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::Span;
 use cachewright_model::access::{Reachability, node_reachability, refuses_other_hosts};
-use cachewright_model::{EffectiveConfig, Model, SettingValue};
+use cachewright_model::{ConfigValue, Fleet, Server};
 use cachewright_servers::names::{
     BIND, ENABLE_DEBUG_COMMAND, ENABLE_MODULE_COMMAND, ENABLE_PROTECTED_CONFIGS, PROTECTED_MODE,
 };
 use cachewright_servers::value::Value;
 
 use crate::nodes::group_by_span;
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("unlocked-commands", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Fleet(check));
 
 /// A directive that unlocks dangerous commands.
 struct Switch {
@@ -39,26 +40,27 @@ const SWITCHES: [Switch; 3] = [
     },
 ];
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if HostedServer::new(model).as_ref().is_some_and(is_exempt_container) {
+fn check(cx: &Context<'_>) {
+    if HostedServer::new(cx.fleet).as_ref().is_some_and(is_exempt_container) {
         return;
     }
     for servers in
-        model.servers_and_sentinels().filter(|servers| !servers.has_invalid(&[BIND, PROTECTED_MODE]))
+        cx.fleet.servers_and_sentinels().filter(|servers| !servers.is_unknown(&[BIND, PROTECTED_MODE]))
     {
         for Switch { name, commands, risk } in SWITCHES {
-            for (span, nodes) in group_by_span(servers, |server| violation_span(model, server, name)) {
+            for (span, nodes) in group_by_span(servers, |server| violation_span(cx.fleet, server, name)) {
                 let title = format!("`{name}` of {servers} lets clients on other hosts use {commands}");
-                let diagnostic = Diagnostic::new(RULE, span, title)
+                let diagnostic = cx
+                    .finding(span, title)
                     .suggest_at(
-                        nodes[0].value_span(name),
+                        nodes[0].config.value_span(name),
                         "remove the line, or allow it only for clients on the same host",
                         name,
                         "local",
                     )
                     .note(risk)
                     .owned_by(servers.owner());
-                diagnostics.push(diagnostic);
+                cx.report(diagnostic);
             }
         }
     }
@@ -72,13 +74,13 @@ fn is_exempt_container(server: &HostedServer<'_>) -> bool {
 }
 
 /// The span of the directive `name`, if it is `yes` and clients on other hosts can connect.
-fn violation_span(model: &Model, server: &EffectiveConfig<'_>, name: &str) -> Option<Span> {
-    if server.setting(name)?.value != SettingValue::Value(Value::Enum("yes")) {
+fn violation_span(fleet: &Fleet<'_>, server: &Server<'_>, name: &str) -> Option<Span> {
+    if server.setting(name)?.value != ConfigValue::Known(Value::Enum("yes")) {
         return None;
     }
-    let deployment = server.deployment;
-    let reach = node_reachability(model, &deployment.shared_settings, server.node)?;
-    let is_protected = deployment.is_server() && refuses_other_hosts(deployment, server.node);
+    let set = server.set;
+    let reach = node_reachability(fleet.host(server.node.host), &server.node.config)?;
+    let is_protected = set.is_server() && refuses_other_hosts(set, server.node);
     if reach > Reachability::Host && !is_protected { Some(server.setting_or_node_span(name)) } else { None }
 }
 

@@ -1,43 +1,53 @@
 //! Detects an image that its makers no longer update.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Rule, Spanned};
-use cachewright_model::{Deployment, Model};
+use crate::runtime::HostedServer;
+use cachewright_diagnostic::{Diagnostic, Spanned};
+use cachewright_model::Model;
+use cachewright_model::ServerSet;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::image::{ImageReference, Retirement};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("unmaintained-image", group: Security, level: Warning, enabled: ByDefault, needs: Spec | Runtime, tag: Production);
+checks!(Spec(check_spec), Hosted(check_hosted));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for (deployment, image) in retired_images(model).filter(|(_, image)| !image.is_withdrawn) {
-        diagnostics.push(diagnostic(RULE, "this image gets no more security fixes", deployment, image));
+fn check_spec(cx: &Context<'_>, model: &Model) {
+    for (set, image) in retired_images(model) {
+        check(cx, set, image);
     }
 }
 
-/// The deployments whose image is no longer updated or no longer available, each with the facts about that image.
+fn check_hosted(cx: &Context<'_>, server: &HostedServer<'_>) {
+    if let Some(image) = server.runtime.retired_image {
+        check(cx, server.set, image);
+    }
+}
+
+fn check(cx: &Context<'_>, set: &ServerSet, image: Spanned<&Retirement>) {
+    if !image.is_withdrawn {
+        cx.report(diagnostic(cx, "this image gets no more security fixes", set, image));
+    }
+}
+
+/// The retired images that a spec names.
 pub(super) fn retired_images(
     model: &Model,
-) -> impl Iterator<Item = (&Deployment, Spanned<&'static Retirement>)> {
+) -> impl Iterator<Item = (&ServerSet, Spanned<&'static Retirement>)> {
     model.deployments.iter().filter_map(|deployment| {
-        if let Some(runtime) = &model.runtime {
-            // The model of a sentinel also has the servers that it monitors, which run elsewhere.
-            let is_in_container = deployment.is_sentinel() || model.sentinel_sets().next().is_none();
-            return is_in_container.then_some((deployment, runtime.retired_image?));
-        }
         let image = deployment.spec.container.as_ref()?.image.as_ref()?;
-        Some((deployment, Spanned::new(ImageReference::parse(image).retirement()?, image.span)))
+        Some((&deployment.set, Spanned::new(ImageReference::parse(image).retirement()?, image.span)))
     })
 }
 
 /// A finding about a retired image. `effect` starts the title.
 pub(super) fn diagnostic(
-    rule: &'static Rule,
+    cx: &Context<'_>,
     effect: &str,
-    deployment: &Deployment,
+    set: &ServerSet,
     image: Spanned<&Retirement>,
 ) -> Diagnostic {
-    let successor = match deployment.target.engine {
+    let successor = match set.target.engine {
         Engine::Valkey => "valkey/valkey",
         engine => engine.name(),
     };
@@ -46,7 +56,5 @@ pub(super) fn diagnostic(
         "move to the official `{successor}`, which is configured differently: see `cachewright explain {}`",
         image.guide
     );
-    Diagnostic::new(rule, image.span, format!("{effect}: {}", image.reason))
-        .help(help)
-        .owned_by(deployment.owner())
+    cx.finding(image.span, format!("{effect}: {}", image.reason)).help(help).owned_by(set.owner())
 }

@@ -1,13 +1,14 @@
 //! Detects a cluster in which only some nodes are pinned, so that the others can move when the spec changes.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, quoted_list};
+use cachewright_diagnostic::quoted_list;
 use cachewright_model::Model;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("unpinned-node", group: Topology, level: Warning, enabled: ByDefault, needs: Spec);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for deployment in model.servers() {
         let pins = &deployment.spec.pins;
         let in_cluster = deployment.in_cluster();
@@ -22,8 +23,8 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         }
         let verb = if unpinned.len() == 1 { "is" } else { "are" };
         let title = format!("{} of `{}` {verb} not pinned", quoted_list(&unpinned), deployment.name.value);
-        diagnostics.push(
-            Diagnostic::new(RULE, deployment.name.span, title)
+        cx.report(
+            cx.finding(deployment.name.span, title)
                 .related(first.name.span, "other nodes are pinned")
                 .help("run `cachewright place SPEC -o pins.toml` and commit what it writes")
                 .owned_by(&deployment.name),

@@ -4,73 +4,74 @@
 //! `server`. Its [`Route`] says how far it goes, ordered from near to far, so `route <= SameMachine` means that it is
 //! not known to leave the machine or container.
 
+use cachewright_model::ServerConfig;
 use std::collections::{BTreeSet, HashSet};
 use std::mem::discriminant;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Span};
+use cachewright_diagnostic::{Diagnostic, Fact, Level, Span};
 use cachewright_model::peers::{Link, LinkEnd, LinkKind, Peer, Route, same_host};
-use cachewright_model::{AnyNode, BIND_SOURCE_ADDR_SINCE, EffectiveConfig, Model, Origin, ReadConfig};
+use cachewright_model::{BIND_SOURCE_ADDR_SINCE, Origin, Server};
 use cachewright_servers::names::{
     ANNOUNCE_IP, ANNOUNCE_PORT, BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET,
 };
 use cachewright_servers::value::Value;
 
-use super::unannounced_hostname::single_argument;
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, needs: Runtime | Links);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_container));
+fn check(cx: &Context<'_>) {
+    cx.report_all(HostedServer::new(cx.fleet).as_ref().and_then(|server| check_container(cx, server)));
     // Many links lead to the same server, and its faulty line should be reported once.
     let mut reported = BTreeSet::new();
-    for found in AnyNode::all(model).filter_map(|node| check_own_host(model, &node)) {
+    for found in cx.fleet.all().filter_map(|node| check_own_host(cx, &node)) {
         if reported.insert((found.owner.clone(), found.span())) {
-            diagnostics.push(found);
+            cx.report(found);
         }
     }
     // `check_bind` and `check_announced` do not read the client, so one link of each sort stands for the others.
     let mut seen = HashSet::new();
-    for link in &model.links() {
-        let server = std::ptr::from_ref(link.server.config.node);
+    for link in &cx.fleet.links() {
+        let server = std::ptr::from_ref(link.server.node);
         let is_new = seen.insert((server, discriminant(&link.kind), link.route, link.written_port));
         let found = [
-            check_host(link),
-            if is_new { check_bind(link) } else { None },
-            check_source(link),
-            if is_new { check_announced(link) } else { None },
-            check_sentinel(link),
-            check_shared_address(link),
+            check_host(cx, link),
+            if is_new { check_bind(cx, link) } else { None },
+            check_source(cx, link),
+            if is_new { check_announced(cx, link) } else { None },
+            check_sentinel(cx, link),
+            check_shared_address(cx, link),
         ];
         for diagnostic in found.into_iter().flatten() {
             if reported.insert((diagnostic.owner.clone(), diagnostic.span())) {
-                diagnostics.push(diagnostic);
+                cx.report(diagnostic);
             }
         }
     }
-    let of_sentinels = model.peers.iter().filter_map(check_source_without_link);
-    diagnostics.extend(of_sentinels.filter(|found| reported.iter().all(|(_, span)| *span != found.span())));
+    let of_sentinels = cx.fleet.peers.iter().filter_map(|link| check_source_without_link(cx, link));
+    cx.report_all(of_sentinels.filter(|found| reported.iter().all(|(_, span)| *span != found.span())));
 }
 
 /// Reports a `bind` or `listen` of a spec that cannot work on the node's host: the host's own name, an address that a
 /// wildcard already covers, or the address of another host. The last happens if one value is written for all nodes.
-fn check_own_host(model: &Model, node: &AnyNode<'_>) -> Option<Diagnostic> {
+fn check_own_host(cx: &Context<'_>, node: &Server<'_>) -> Option<Diagnostic> {
     let setting = node.listen_setting()?;
-    if matches!(setting.origin, Origin::Derived(..)) || !model.knowledge.known.has(Fact::Rendered) {
+    if matches!(setting.origin, Origin::Derived(..)) || !cx.fleet.knowledge.known.has(Fact::Rendered) {
         return None;
     }
     let span = setting.origin.span()?;
-    let own = &model.host(node.host()).address;
+    let own = &cx.fleet.host(node.host()).address;
     let key = &setting.name;
     let addresses = node.listen_addresses();
     for address in &addresses {
         if address.host.contains(',') {
             let title =
                 format!("`{}` does not start: it reads `{}` as one address", node.name(), address.host);
-            let diagnostic = Diagnostic::new(RULE, span, title).help("separate the addresses with spaces");
+            let diagnostic = cx.finding(span, title).help("separate the addresses with spaces");
             return Some(diagnostic.owned_by(node.owner()));
         }
         if let Some(wildcard) = addresses.iter().find(|other| other.covers(address)) {
@@ -80,7 +81,7 @@ fn check_own_host(model: &Model, node: &AnyNode<'_>) -> Option<Diagnostic> {
                 wildcard.host,
                 address.host
             );
-            let diagnostic = Diagnostic::new(RULE, span, title).help("remove one of them");
+            let diagnostic = cx.finding(span, title).help("remove one of them");
             return Some(diagnostic.owned_by(node.owner()));
         }
         if same_host(address.host, own) {
@@ -89,18 +90,19 @@ fn check_own_host(model: &Model, node: &AnyNode<'_>) -> Option<Diagnostic> {
                     "`{}` may only listen on loopback: `{key}` has the name of its host",
                     node.name()
                 );
-                let diagnostic = Diagnostic::new(RULE, span, title)
+                let diagnostic = cx
+                    .finding(span, title)
                     .help("write the IP address that its clients connect to")
                     .note("Debian and Ubuntu resolve a host's own name to 127.0.1.1");
                 return Some(Diagnostic { level: Level::Warning, ..diagnostic.owned_by(node.owner()) });
             }
         } else if !address.is_optional
-            && let Some(other) = model.hosts.iter().find(|host| same_host(&host.address, address.host))
+            && let Some(other) = cx.fleet.hosts.iter().find(|host| same_host(&host.address, address.host))
             && other.ip().is_some_and(|ip| !ip.is_loopback())
-            && model.host(node.host()).ip().is_some()
+            && cx.fleet.host(node.host()).ip().is_some()
         {
             let title = format!("`{}` does not start: `{key}` has the address of another host", node.name());
-            let diagnostic = Diagnostic::new(RULE, span, title)
+            let diagnostic = cx.finding(span, title)
                 .related(other.address.span, "the other host")
                 .help(format!("remove the line, so that each node listens on its own host's address, or set `{key}` under `nodes`"));
             return Some(diagnostic.owned_by(node.owner()));
@@ -116,7 +118,7 @@ fn is_loopback(address: &[u8]) -> bool {
 
 /// The addresses and the span of a `bind` that was written by hand. A derived `bind` needs no check: it always covers the
 /// host's address.
-fn written_bind(config: EffectiveConfig<'_>) -> Option<(&[Vec<u8>], Span)> {
+fn written_bind(config: &ServerConfig) -> Option<(&[Vec<u8>], Span)> {
     let origin = config.setting(BIND)?.origin;
     if matches!(origin, Origin::Derived(..)) {
         return None;
@@ -127,7 +129,7 @@ fn written_bind(config: EffectiveConfig<'_>) -> Option<(&[Vec<u8>], Span)> {
 
 /// Reports a link between a host with a loopback address and one without. Each end gives its host's address to the
 /// other, so loopback only works if both use it.
-fn check_host(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_host(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     let (local, remote) = match (link.client.host()?.is_loopback(), link.server.host()?.is_loopback()) {
         (true, false) => (link.client, link.server),
         (false, true) => (link.server, link.client),
@@ -136,14 +138,15 @@ fn check_host(link: &Link<'_>) -> Option<Diagnostic> {
     let host = local.host()?;
     let other = remote.host()?;
     let title = format!("{remote} cannot reach {local}: {} is a loopback address", host.address.value);
-    let diagnostic = Diagnostic::new(RULE, host.address.span, title)
+    let diagnostic = cx
+        .finding(host.address.span, title)
         .related(other.address.span, format!("`{}` is another machine", other.name.value))
         .help(format!("write the address that other hosts use to reach `{}`", host.name.value));
     Some(Diagnostic { owner: local.owner(), ..diagnostic })
 }
 
 /// Reports a server whose `bind` only has loopback addresses, although its client connects to another address.
-fn check_bind(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_bind(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     let Link { client, server, .. } = *link;
     // Replication in a cluster is only assumed. Its bus links show the same problem, and certainly exist.
     if link.route == Route::MayBeLoopback || matches!(link.kind, LinkKind::LikelyReplication) {
@@ -154,7 +157,8 @@ fn check_bind(link: &Link<'_>) -> Option<Diagnostic> {
         return None;
     }
     let title = format!("{client} cannot reach {server}: `bind` only has loopback addresses");
-    let mut diagnostic = Diagnostic::new(RULE, span, title)
+    let mut diagnostic = cx
+        .finding(span, title)
         .help_for_files("make sure that it has a password, then add an address that its peers can reach")
         .help_for_spec("remove the line, so that the server listens on its host's address");
     if let Some(host) = server.host() {
@@ -165,18 +169,18 @@ fn check_bind(link: &Link<'_>) -> Option<Diagnostic> {
 }
 
 /// Old sentinels connect from the first address in `bind`, and loopback cannot reach another host.
-fn check_source(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_source(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     let Link { client, server, .. } = *link;
     if !client.is_sentinel() || link.route <= Route::SameMachine {
         return None;
     }
-    let diagnostic = loopback_source(client.config, &format!("{client} cannot reach {server}"))?;
+    let diagnostic = loopback_source(cx, client.config, &format!("{client} cannot reach {server}"))?;
     Some(Diagnostic { owner: client.owner(), ..diagnostic })
 }
 
 /// Like [`check_source`], if the primary is not among the inputs. It is on another host if the sentinel binds an address
 /// of its own host, and that is not the primary's.
-fn check_source_without_link(sentinel: &Peer) -> Option<Diagnostic> {
+fn check_source_without_link(cx: &Context<'_>, sentinel: &Peer) -> Option<Diagnostic> {
     let own_host: IpAddr = sentinel.endpoint.own_host()?.parse().ok()?;
     let (name, _) = sentinel.endpoint.monitored.iter().find(|(_, address)| {
         !address.is_loopback()
@@ -184,23 +188,24 @@ fn check_source_without_link(sentinel: &Peer) -> Option<Diagnostic> {
             && !sentinel.endpoint.bind.contains(&address.host)
     })?;
     loopback_source(
+        cx,
         sentinel.config(),
         &format!("`{}` cannot reach the primary of `{name}`", sentinel.name.value),
     )
 }
 
-fn loopback_source(sentinel: EffectiveConfig<'_>, effect: &str) -> Option<Diagnostic> {
-    if sentinel.deployment.target.versions.first >= BIND_SOURCE_ADDR_SINCE {
+fn loopback_source(cx: &Context<'_>, sentinel: &ServerConfig, effect: &str) -> Option<Diagnostic> {
+    if sentinel.target.versions.first >= BIND_SOURCE_ADDR_SINCE {
         return None;
     }
     let (addresses, span) = written_bind(sentinel)?;
     let first = String::from_utf8_lossy(addresses.first().filter(|first| is_loopback(first))?);
     let title = format!("{effect}: it connects from {first}, the first address in `bind`");
-    Some(Diagnostic::new(RULE, span, title).help("write the address of its host first"))
+    Some(cx.finding(span, title).help("write the address of its host first"))
 }
 
 /// Sentinels connect to a replica, and cluster nodes to each other, at the address that the server announces.
-fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_announced(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     let server = link.server;
     let directive = match link.kind {
         LinkKind::Cluster => CLUSTER_ANNOUNCE_IP,
@@ -215,12 +220,12 @@ fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
     let diagnostic = if matches!(link.kind, LinkKind::Cluster) {
         let title =
             format!("the other nodes of its cluster cannot reach {server}: it announces a loopback address");
-        Diagnostic::new(RULE, span, title)
+        cx.finding(span, title)
             .help("announce an address that both the other nodes and the clients can reach")
             .note("for each node, loopback is its own container or host, so the cluster never forms")
     } else {
         let title = format!("sentinels cannot reach or promote {server}: it announces a loopback address");
-        Diagnostic { level: Level::Warning, ..Diagnostic::new(RULE, span, title) }
+        Diagnostic { level: Level::Warning, ..cx.finding(span, title) }
             .help("announce an address that both sentinels and clients can reach")
     };
     Some(Diagnostic { owner: server.owner(), ..diagnostic })
@@ -229,12 +234,13 @@ fn check_announced(link: &Link<'_>) -> Option<Diagnostic> {
 /// Reports a sentinel that announces a loopback address at which its peer cannot ask it for votes: the peer is on
 /// another machine, or the sentinel does not listen there. Any other announced address may be forwarded to the
 /// sentinel, so only loopback is certain to be wrong.
-fn check_sentinel(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_sentinel(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     let Link { client, server, kind: LinkKind::Voting { .. }, .. } = *link else { return None };
     let setting = server
+        .config
         .sentinel_directive(ANNOUNCE_IP)
         .filter(|setting| !matches!(setting.origin, Origin::Derived(..)))?;
-    let announced: IpAddr = single_argument(setting)?.parse().ok().filter(IpAddr::is_loopback)?;
+    let announced: IpAddr = setting.text()?.parse().ok().filter(IpAddr::is_loopback)?;
     let listens_elsewhere = written_bind(server.config)
         .is_some_and(|(addresses, _)| addresses.iter().all(|address| is_other_ip(address, announced)));
     if link.route <= Route::SameMachine && !listens_elsewhere {
@@ -243,7 +249,8 @@ fn check_sentinel(link: &Link<'_>) -> Option<Diagnostic> {
     let title = format!(
         "{client} cannot ask {server} for its vote: that sentinel announces the loopback address {announced}"
     );
-    let diagnostic = Diagnostic::new(RULE, setting.origin.span()?, title)
+    let diagnostic = cx
+        .finding(setting.origin.span()?, title)
         .help("announce an address at which it listens, and which the other sentinels can reach");
     Some(Diagnostic { owner: server.owner(), ..diagnostic })
 }
@@ -255,7 +262,7 @@ fn is_other_ip(entry: &[u8], announced: IpAddr) -> bool {
 }
 
 /// A sentinel keeps one peer for each address (`sentinelProcessHelloMessage`), so two that announce the same count as one.
-fn check_shared_address(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_shared_address(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     let Link { client, server, kind: LinkKind::Voting { .. }, .. } = *link else { return None };
     let (address, span) = announced_address(server)?;
     // Each pair has a link in both directions. Only report the one whose server is written later.
@@ -264,7 +271,8 @@ fn check_shared_address(link: &Link<'_>) -> Option<Diagnostic> {
         return None;
     }
     let title = format!("{client} cannot ask {server} for its vote: both announce {address}");
-    let diagnostic = Diagnostic::new(RULE, span, title)
+    let diagnostic = cx
+        .finding(span, title)
         .help("let each sentinel announce an address and a port that lead only to itself");
     Some(Diagnostic { owner: server.owner(), ..diagnostic })
 }
@@ -275,20 +283,20 @@ fn announced_address(sentinel: LinkEnd<'_>) -> Option<(SocketAddr, Span)> {
     if [ANNOUNCE_IP, ANNOUNCE_PORT].into_iter().any(|name| sentinel.is_unknown(name)) {
         return None;
     }
-    let ip = sentinel.sentinel_directive(ANNOUNCE_IP);
-    let port = sentinel.sentinel_directive(ANNOUNCE_PORT);
+    let ip = sentinel.config.sentinel_directive(ANNOUNCE_IP);
+    let port = sentinel.config.sentinel_directive(ANNOUNCE_PORT);
     let written =
         port.into_iter().chain(ip).find(|setting| !matches!(setting.origin, Origin::Derived(..)))?;
     let ip: IpAddr = match (ip, written_bind(sentinel.config)) {
-        (Some(ip), _) => single_argument(ip)?.parse().ok()?,
+        (Some(ip), _) => ip.text()?.parse().ok()?,
         // Without `announce-ip`, its address is only certain if `bind` has just one.
         (None, Some(([only], _))) => str::from_utf8(only).ok()?.parse().ok()?,
         (None, _) => return None,
     };
     let port: u16 = match (port, sentinel.peer()) {
-        (Some(port), _) => single_argument(port)?.parse().ok()?,
+        (Some(port), _) => u16::try_from(port.number()?).ok()?,
         (None, Some(peer)) => *peer.endpoint.ports.as_ref()?.first()?,
-        (None, None) => sentinel.config.node.port,
+        (None, None) => sentinel.node.port,
     };
     if ip.is_unspecified() || port == 0 {
         return None;
@@ -298,24 +306,24 @@ fn announced_address(sentinel: LinkEnd<'_>) -> Option<(SocketAddr, Span)> {
 
 /// Reports a server that only listens on loopback inside its own container. That is an error if a port is published
 /// for it, and otherwise a warning.
-fn check_container(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_container(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     if !server.runtime.is_alone_on_network() {
         return None;
     }
     let bind = server.loopback_bind()?;
     // Clients may connect through the socket, on a shared volume.
-    let socket = server.config().and_then(|config| config.text(UNIXSOCKET));
+    let socket = server.directives().and_then(|config| config.text(UNIXSOCKET));
     let is_socket_unmounted =
         socket.is_some_and(|path| server.runtime.mount_containing(Path::new(path)).is_none());
     let clients_need_tcp = is_socket_unmounted && server.published_port().is_some();
     // `config()` is `None` for memcached, whose `bind` is called `listen`.
-    let may_have_socket = server.config().is_some() && !server.is_unset(UNIXSOCKET);
+    let may_have_socket = server.directives().is_some() && !server.is_unset(UNIXSOCKET);
     if may_have_socket && !clients_need_tcp {
         return None;
     }
     let title = format!("nothing outside its container can reach {server}: it only listens on loopback");
-    let name = if server.config().is_some() { BIND } else { LISTEN };
-    let diagnostic = Diagnostic::new(RULE, bind, title);
+    let name = if server.directives().is_some() { BIND } else { LISTEN };
+    let diagnostic = cx.finding(bind, title);
     // The suggestion must not open a server without a password to other hosts.
     let diagnostic = if server.public_port().is_none() || server.requires_login() == Some(true) {
         diagnostic.suggest("listen on all addresses of the container", name, "0.0.0.0")

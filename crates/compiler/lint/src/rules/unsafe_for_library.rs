@@ -3,30 +3,36 @@
 //! A user of a spec can name the library that its application uses, such as RQ or Django's cache. A library keeps
 //! either jobs, which must not be lost, or a cache, which should be evicted.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
-use cachewright_model::{Deployment, Library, LibraryData, Model, ReadConfig};
+use cachewright_diagnostic::{Diagnostic, Spanned};
+use cachewright_model::{Deployment, Library, LibraryData, Model};
 use cachewright_servers::names::{APPENDONLY, MAXMEMORY_POLICY, TIMEOUT};
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("unsafe-for-library", group: Keyspaces, level: Warning, enabled: ByDefault, needs: Intent);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for deployment in model.servers() {
         let has_jobs = deployment.libraries().any(|library| library.data == LibraryData::Jobs);
         for library in deployment.libraries() {
             let mut found = Vec::new();
-            found.extend(check_eviction(library, deployment, has_jobs));
-            found.extend(check_persistence(library, deployment));
-            found.extend(check_timeout(library, deployment));
-            diagnostics.extend(found.into_iter().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
+            found.extend(check_eviction(cx, library, deployment, has_jobs));
+            found.extend(check_persistence(cx, library, deployment));
+            found.extend(check_timeout(cx, library, deployment));
+            cx.report_all(found.into_iter().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
         }
     }
 }
 
 /// Reports an eviction policy that does not suit the library's data. `has_jobs` is whether any library of the
 /// deployment keeps jobs.
-fn check_eviction(library: Spanned<&Library>, deployment: &Deployment, has_jobs: bool) -> Option<Diagnostic> {
+fn check_eviction(
+    cx: &Context<'_>,
+    library: Spanned<&Library>,
+    deployment: &Deployment,
+    has_jobs: bool,
+) -> Option<Diagnostic> {
     match library.data {
         LibraryData::Jobs => {
             let policy =
@@ -34,7 +40,7 @@ fn check_eviction(library: Spanned<&Library>, deployment: &Deployment, has_jobs:
             let lost = if policy.starts_with("allkeys") { "jobs" } else { "locks and results" };
             let help = "move any cache to another deployment, and let writes fail when memory is full";
             let title = format!("`{}` can delete the {lost} of {}", policy.value, library.title);
-            Some(Diagnostic::new(RULE, policy.span, title).related(library.span, "the library").suggest(
+            Some(cx.finding(policy.span, title).related(library.span, "the library").suggest(
                 help,
                 MAXMEMORY_POLICY,
                 "noeviction",
@@ -43,7 +49,7 @@ fn check_eviction(library: Spanned<&Library>, deployment: &Deployment, has_jobs:
         LibraryData::Cache => {
             let policy = deployment.find_eviction_policy("noeviction")?;
             let title = format!("when memory is full, {} raises an error for each write", library.title);
-            let diagnostic = Diagnostic::new(RULE, policy.span, title).related(library.span, "the library");
+            let diagnostic = cx.finding(policy.span, title).related(library.span, "the library");
             Some(diagnostic.help(if has_jobs {
                 "move the cache to another deployment, because the jobs here must not be evicted"
             } else {
@@ -54,15 +60,18 @@ fn check_eviction(library: Spanned<&Library>, deployment: &Deployment, has_jobs:
     }
 }
 
-fn check_persistence(library: Spanned<&Library>, deployment: &Deployment) -> Option<Diagnostic> {
+fn check_persistence(
+    cx: &Context<'_>,
+    library: Spanned<&Library>,
+    deployment: &Deployment,
+) -> Option<Diagnostic> {
     let is_lost = library.data == LibraryData::Jobs
-        && deployment.configs().all(|server| server.persists() == Some(false));
+        && deployment.servers().all(|server| server.config.persists() == Some(false));
     if !is_lost || deployment.nodes.is_empty() {
         return None;
     }
     Some(
-        Diagnostic::new(
-            RULE,
+        cx.finding(
             library.span,
             format!("nothing is saved, so a restart loses the jobs of {}", library.title),
         )
@@ -71,16 +80,22 @@ fn check_persistence(library: Spanned<&Library>, deployment: &Deployment) -> Opt
 }
 
 /// Reports a `timeout` that closes connections which the library leaves idle and then uses again. 0 means no timeout.
-fn check_timeout(library: Spanned<&Library>, deployment: &Deployment) -> Option<Diagnostic> {
-    deployment.configs().find_map(|server| {
-        let seconds =
-            server.number(TIMEOUT).filter(|seconds| (1..=library.idle_seconds.into()).contains(seconds))?;
+fn check_timeout(
+    cx: &Context<'_>,
+    library: Spanned<&Library>,
+    deployment: &Deployment,
+) -> Option<Diagnostic> {
+    deployment.servers().find_map(|server| {
+        let seconds = server
+            .config
+            .number(TIMEOUT)
+            .filter(|seconds| (1..=library.idle_seconds.into()).contains(seconds))?;
         let title = format!(
             "{} leaves connections idle for {} s, but they are closed after {seconds} s",
             library.title, library.idle_seconds
         );
-        let diagnostic = Diagnostic::new(RULE, server.setting_or_node_span(TIMEOUT), title)
-            .related(library.span, "the library");
+        let diagnostic =
+            cx.finding(server.setting_or_node_span(TIMEOUT), title).related(library.span, "the library");
         Some(diagnostic.suggest("keep them open", TIMEOUT, 0))
     })
 }

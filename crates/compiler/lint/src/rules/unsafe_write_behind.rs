@@ -1,14 +1,14 @@
 //! Detects a write-behind keyspace whose queue can be evicted, or lost in a restart.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Model, ReadConfig};
+use cachewright_model::Model;
 use cachewright_servers::names::APPENDONLY;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("unsafe-write-behind", group: Keyspaces, level: Error, enabled: Always, needs: Keyspaces);
+checks!(Spec(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>, model: &Model) {
     for (keyspace, deployment) in
         model.keyspaces_with_deployments().filter(|(keyspace, _)| keyspace.queue_key().is_some())
     {
@@ -16,13 +16,13 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
             "`{}` can lose writes that `{}` has accepted",
             deployment.name.value, keyspace.name.value
         );
-        let mut diagnostic = Diagnostic::new(RULE, keyspace.strategy.span, title).owned_by(&deployment.name);
+        let mut diagnostic = cx.finding(keyspace.strategy.span, title).owned_by(&deployment.name);
         if let Some(policy) = deployment.find_eviction_policy("allkeys") {
             diagnostic = diagnostic
                 .related(policy.span, "can evict the queue")
                 .help("use a `volatile-…` policy or `noeviction`");
         }
-        if let Some(node) = deployment.configs().find(|node| node.bool_equals(APPENDONLY, false)) {
+        if let Some(node) = deployment.servers().find(|node| node.config.bool_equals(APPENDONLY, false)) {
             let help =
                 "write `appendonly = true`; `cachewright diff` shows how to turn it on for running servers";
             diagnostic = diagnostic
@@ -30,7 +30,7 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
                 .help(help);
         }
         if !diagnostic.help.is_empty() {
-            diagnostics.push(diagnostic.help("or write `strategy = \"write-through\"`"));
+            cx.report(diagnostic.help("or write `strategy = \"write-through\"`"));
         }
     }
 }

@@ -3,90 +3,92 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
+use cachewright_diagnostic::{Diagnostic, Fact, Span};
 use cachewright_model::peers::{Link, LinkKind};
 use cachewright_model::runtime::{Runtime, Storage};
-use cachewright_model::{Deployment, EffectiveConfig, Model, ReadConfig, Topology};
+use cachewright_model::{Server, ServerSet, Topology};
 use cachewright_servers::names::{APPENDONLY, CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY, SAVE};
 
 use crate::nodes::{describe_nodes, group_by_span, replica_sets};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("unsaved-primary", group: Durability, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        if !deployment.is_cache() && deployment.has_replicas() {
-            check_deployment(deployment, diagnostics);
-            if model.knowledge.known.has(Fact::Rendered) {
-                diagnostics.extend(check_plain_files(deployment));
+fn check(cx: &Context<'_>) {
+    for set in cx.fleet.servers() {
+        if !set.is_cache() && set.has_replicas() {
+            check_deployment(cx, set);
+            if cx.fleet.knowledge.known.has(Fact::Rendered) {
+                cx.report_all(check_plain_files(cx, set));
             }
         }
     }
-    check_restarts(model, diagnostics);
+    check_restarts(cx);
 }
 
 /// Reports nodes that save nothing, but can become the primary of nodes that do.
-fn check_deployment(deployment: &Deployment, diagnostics: &mut Diagnostics) {
+fn check_deployment(cx: &Context<'_>, set: &ServerSet) {
     let mut unsaved_nodes = BTreeSet::new();
-    for group in replica_sets(deployment) {
-        if !group.iter().any(|server| server.persists() == Some(true)) {
+    for group in replica_sets(set) {
+        if !group.iter().any(|server| server.config.persists() == Some(true)) {
             continue;
         }
         for (index, server) in group.iter().enumerate() {
             let is_initial_primary = index == 0;
-            if server.persists() == Some(false) && (is_initial_primary || is_promotable(server)) {
+            if server.config.persists() == Some(false) && (is_initial_primary || is_promotable(server)) {
                 unsaved_nodes.insert(&server.node.id);
             }
         }
     }
 
-    let violations = group_by_span(deployment, |server| {
+    let violations = group_by_span(set, |server| {
         unsaved_nodes.contains(&server.node.id).then(|| persistence_span(server))
     });
     for (span, nodes) in violations {
         let title =
             format!("{} can be primary but saves nothing, while other nodes do", describe_nodes(&nodes));
-        let alternative = match deployment.topology {
+        let alternative = match set.topology {
             Topology::Sentinel { .. } => "; or keep it from being promoted with a `replica-priority` of 0",
             Topology::Cluster { .. } => "; or keep it from being promoted with `cluster-replica-no-failover`",
             _ => "",
         };
-        let diagnostic = Diagnostic::new(RULE, span, title)
+        let diagnostic = cx
+            .finding(span, title)
             .help(format!("let it save too, with `appendonly` or `save` points{alternative}"))
             .note("if it restarts empty, its replicas copy that and overwrite what they saved")
-            .owned_by(&deployment.name);
-        diagnostics.push(diagnostic);
+            .owned_by(&set.name);
+        cx.report(diagnostic);
     }
 }
 
 /// Reports a set in which no node saves, and no script of ours keeps a primary from starting empty.
-fn check_plain_files(deployment: &Deployment) -> Option<Diagnostic> {
+fn check_plain_files(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
     // With a `purpose`, `data-not-saved` reports it.
-    let is_unguarded = deployment.platform().has_plain_files() && deployment.spec.purpose.is_none();
-    if !is_unguarded || deployment.configs().any(|server| server.persists() != Some(false)) {
+    let is_unguarded = set.platform.has_plain_files() && set.intent.purpose.is_none();
+    if !is_unguarded || set.servers().any(|server| server.config.persists() != Some(false)) {
         return None;
     }
-    let title = format!("{deployment} saves nothing, so a restart of its primary empties the replicas too");
+    let title = format!("{set} saves nothing, so a restart of its primary empties the replicas too");
     Some(
-        Diagnostic::new(RULE, persistence_span(&deployment.configs().next()?), title)
+        cx.finding(persistence_span(&set.servers().next()?), title)
             .help("let it save, with `appendonly = true`; or declare `purpose = \"cache\"` if it may lose its keys")
-            .owned_by(&deployment.name),
+            .owned_by(&set.name),
     )
 }
 
-fn persistence_span(server: &EffectiveConfig<'_>) -> Span {
-    server.span(SAVE).or_else(|| server.span(APPENDONLY)).unwrap_or(server.node.span)
+fn persistence_span(server: &Server<'_>) -> Span {
+    server.config.span(SAVE).or_else(|| server.config.span(APPENDONLY)).unwrap_or(server.node.span)
 }
 
 /// Reports an existing primary that its container or unit restarts automatically, and that then comes back empty:
 /// either nothing in its set is saved, or it saves to a volume that does not last while its replicas have one that does.
 ///
 /// Servers from a spec have no known restarts: see [`check_plain_files`].
-fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
+fn check_restarts(cx: &Context<'_>) {
     // The links from replicas, grouped by where their primary is declared.
     let mut by_primary: BTreeMap<Span, Vec<Link<'_>>> = BTreeMap::new();
-    for link in model.links_where(|kind| matches!(kind, LinkKind::Replication)) {
+    for link in cx.fleet.links_where(|kind| matches!(kind, LinkKind::Replication)) {
         if link.server.runtime().is_some() {
             by_primary.entry(link.server.declaration().span).or_default().push(link);
         }
@@ -99,7 +101,7 @@ fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
         // `check_deployment` reports it if a replica saves.
         let has_saving_replica = links.iter().any(|link| link.client.config.persists() == Some(true));
         // A server that may evict any key is a cache, which may start empty.
-        let is_cache = config.deployment.find_eviction_policy("allkeys").is_some();
+        let is_cache = primary.set.find_eviction_policy("allkeys").is_some();
         let has_replica_with_disk = links.iter().any(|link| link.client.runtime().is_some_and(has_disk));
         if is_replica || is_cache {
             continue;
@@ -112,8 +114,8 @@ fn check_restarts(model: &Model, diagnostics: &mut Diagnostics) {
             _ => continue,
         };
         let title = format!("{primary} {problem}, so a restart empties its replicas too");
-        diagnostics.push(
-            Diagnostic::new(RULE, config.setting_or_node_span(SAVE), title)
+        cx.report(
+            cx.finding(primary.setting_or_node_span(SAVE), title)
                 .related(restart, "this starts it again after a crash")
                 .help("let it save to a disk that outlives it, with `appendonly` or `save` points")
                 .note("it comes back empty and still primary, and its replicas copy that"),
@@ -134,10 +136,12 @@ fn loses_its_files(runtime: &Runtime) -> bool {
 }
 
 /// Whether a replica can be promoted automatically.
-fn is_promotable(server: &EffectiveConfig<'_>) -> bool {
-    match server.deployment.topology {
-        Topology::Sentinel { .. } => server.number(REPLICA_PRIORITY).is_some_and(|priority| priority != 0),
-        Topology::Cluster { .. } => server.bool_equals(CLUSTER_REPLICA_NO_FAILOVER, false),
+fn is_promotable(server: &Server<'_>) -> bool {
+    match server.set.topology {
+        Topology::Sentinel { .. } => {
+            server.config.number(REPLICA_PRIORITY).is_some_and(|priority| priority != 0)
+        }
+        Topology::Cluster { .. } => server.config.bool_equals(CLUSTER_REPLICA_NO_FAILOVER, false),
         Topology::Standalone | Topology::Replicated { .. } => false,
     }
 }

@@ -1,29 +1,30 @@
 //! Detects a server whose spec does not say how much memory it may use.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
+use cachewright_diagnostic::{Diagnostic, Span};
+use cachewright_model::ServerSet;
 use cachewright_model::access::node_reachability;
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_model::{Fleet, Server};
 use cachewright_servers::names::{INCLUDE, MAXMEMORY};
 
 use crate::nodes::{describe_nodes, is_reached_by_other_machines, matching_nodes};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("unstated-memory-limit", group: Memory, level: Error, enabled: ByDefault, needs: Rendered & SelfManaged, tag: Missing & Unstated);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let nodes = matching_nodes(deployment, |server| is_unstated(server) && needs_limit(model, server));
-        if nodes.is_empty() {
-            continue;
-        }
-        let title = format!("{} needs `maxmemory`", describe_nodes(&nodes));
-        diagnostics.push(
-            Diagnostic::new(RULE, deployment.name.span, title)
-                .help("write a size under `config`, such as `maxmemory = \"1gb\"`, or `maxmemory = 0` for no limit")
-                .note("without a limit, the server grows until the kernel kills it")
-                .owned_by(&deployment.name),
-        );
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    let nodes = matching_nodes(set, |server| is_unstated(server) && needs_limit(cx.fleet, server));
+    if nodes.is_empty() {
+        return;
     }
+    let title = format!("{} needs `maxmemory`", describe_nodes(&nodes));
+    cx.report(
+        cx.finding(set.name.span, title)
+            .help(
+                "write a size under `config`, such as `maxmemory = \"1gb\"`, or `maxmemory = 0` for no limit",
+            )
+            .note("without a limit, the server grows until the kernel kills it"),
+    );
 }
 
 /// Makes a finding about the missing limit wait until this rule no longer reports the deployment with this name.
@@ -31,23 +32,23 @@ pub(super) fn hides(diagnostic: Diagnostic, name: Span) -> Diagnostic {
     diagnostic.caused_by(RULE, name)
 }
 
-fn is_unstated(server: &EffectiveConfig<'_>) -> bool {
+fn is_unstated(server: &Server<'_>) -> bool {
     // The value is only known if every layer and the setting itself could be read.
     server.setting(MAXMEMORY).is_none()
-        && server.bytes(MAXMEMORY).is_some()
+        && server.config.bytes(MAXMEMORY).is_some()
         && server.setting(INCLUDE).is_none()
 }
 
 /// A server for one machine is usually a developer's, unless the spec knows how much memory it gets.
-fn needs_limit(model: &Model, server: &EffectiveConfig<'_>) -> bool {
-    let deployment = server.deployment;
-    let has_known_memory = if deployment.platform().has_containers() {
-        deployment.spec.container.iter().any(|container| container.memory.is_some())
+fn needs_limit(fleet: &Fleet<'_>, server: &Server<'_>) -> bool {
+    let set = server.set;
+    let has_known_memory = if set.platform.has_containers() {
+        set.has_memory_limit
     } else {
-        model.host(server.node.host).spec.memory.is_some()
+        fleet.host(server.node.host).spec.memory.is_some()
     };
-    let listens = node_reachability(model, &deployment.shared_settings, server.node);
-    has_known_memory || is_reached_by_other_machines(deployment, listens)
+    let listens = node_reachability(fleet.host(server.node.host), &server.node.config);
+    has_known_memory || is_reached_by_other_machines(set, listens)
 }
 
 #[cfg(test)]

@@ -1,36 +1,36 @@
 //! Detects plain files for a server that is no cache, whose spec does not say how it saves.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{EffectiveConfig, Model, ReadConfig};
+use cachewright_model::Server;
+use cachewright_model::ServerSet;
 use cachewright_servers::names::{APPENDONLY, INCLUDE, MAXMEMORY_POLICY, SAVE};
 
 use crate::nodes::{describe_nodes, matching_nodes};
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("unstated-persistence", group: Durability, level: Error, enabled: ByDefault, needs: Rendered & SelfManaged, tag: Missing & Unstated);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers().filter(|deployment| deployment.platform().has_plain_files()) {
-        let nodes = matching_nodes(deployment, is_unstated);
-        // With a mistake in either of these, it may be meant as a cache.
-        if nodes.is_empty() || deployment.has_invalid(&["purpose", MAXMEMORY_POLICY]) {
-            continue;
-        }
-        let title =
-            format!("{} is no cache, so its spec must say how it saves its keys", describe_nodes(&nodes));
-        diagnostics.push(
-            Diagnostic::new(RULE, deployment.name.span, title)
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    if !set.platform.has_plain_files() {
+        return;
+    }
+    let nodes = matching_nodes(set, is_unstated);
+    // With a mistake in either of these, it may be meant as a cache.
+    if nodes.is_empty() || set.is_unknown(&["purpose", MAXMEMORY_POLICY]) {
+        return;
+    }
+    let title = format!("{} is no cache, so its spec must say how it saves its keys", describe_nodes(&nodes));
+    cx.report(
+            cx.finding(set.name.span, title)
                 .help("write `appendonly = true` under `config`. If a server has keys, first send it `CONFIG SET appendonly yes`, or it restarts empty")
                 .help("or `appendonly = false` for snapshots alone, with which a crash loses up to an hour of writes")
-                .help("or declare `purpose = \"cache\"`, which saves nothing")
-                .owned_by(&deployment.name),
+                .help("or declare `purpose = \"cache\"`, which saves nothing"),
         );
-    }
 }
 
 /// A cache has a derived `save`.
-fn is_unstated(server: &EffectiveConfig<'_>) -> bool {
-    let is_known = server.boolean(APPENDONLY).is_some() && server.save_points().is_some();
+fn is_unstated(server: &Server<'_>) -> bool {
+    let is_known = server.config.boolean(APPENDONLY).is_some() && server.config.save_points().is_some();
     is_known && [APPENDONLY, SAVE, INCLUDE].iter().all(|name| server.setting(name).is_none())
 }
 

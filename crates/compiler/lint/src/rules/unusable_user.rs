@@ -3,54 +3,52 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span};
+use cachewright_diagnostic::{Diagnostic, Fact};
 use cachewright_model::peers::LinkKind;
 use cachewright_model::users::{AclSelector, Permissions};
-use cachewright_model::{ClientNeed, Deployment, Model, ReadConfig, StatusKey, User};
+use cachewright_model::{ClientNeed, ServerSet, StatusKey, User};
 use cachewright_servers::catalog::Modules;
 use cachewright_servers::names::CLUSTER_ENABLED;
 use cachewright_servers::text::acl::AclRule;
 
 use super::overridden_acl_rule::cancelling_rule;
-use crate::access::{end_of_rule, general_library_span, handwritten_users, has_invalid_users};
-use crate::rule;
+use crate::access::{end_of_rule, handwritten_users, has_invalid_users};
+use crate::{Context, checks, rule};
 
 rule!("unusable-user", group: Acl, level: Warning, enabled: ByDefault, needs: Settings & Users | Links);
+checks!(Fleet(check));
 
 /// A user who may run all of these has whole categories, and not a list that someone made for one application.
 const UNRELATED_WRITES: [&str; 5] = ["set", "hset", "lpush", "pfadd", "geoadd"];
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if !model.knowledge.known.has(Fact::Users) {
-        return check_monitored_peers(model, diagnostics);
+fn check(cx: &Context<'_>) {
+    if !cx.fleet.knowledge.known.has(Fact::Users) {
+        return check_monitored_peers(cx);
     }
-    for deployment in model.servers().filter(|deployment| !has_invalid_users(deployment)) {
-        for user in handwritten_users(deployment) {
-            diagnostics.extend(check_user(deployment, user).map(|found| found.owned_by(&deployment.name)));
+    for set in cx.fleet.servers().filter(|set| !has_invalid_users(set)) {
+        for user in handwritten_users(set) {
+            cx.report_all(check_user(cx, set, user).map(|found| found.owned_by(&set.name)));
         }
     }
 }
 
 /// The files of a server do not show that sentinels monitor it. Only the links between several servers do.
-fn check_monitored_peers(model: &Model, diagnostics: &mut Diagnostics) {
-    let monitored = model.links_where(|kind| matches!(kind, LinkKind::Monitoring(_)));
+fn check_monitored_peers(cx: &Context<'_>) {
+    let monitored = cx.fleet.links_where(|kind| matches!(kind, LinkKind::Monitoring(_)));
     let peers: BTreeMap<_, _> =
         monitored.iter().filter_map(|link| link.server.peer()).map(|peer| (peer.name.span, peer)).collect();
-    for deployment in
-        peers.values().map(|peer| &peer.deployment).filter(|deployment| !has_invalid_users(deployment))
-    {
-        let users = handwritten_users(deployment);
-        diagnostics
-            .extend(users.filter_map(|user| check_client_needs(deployment, user, &[ClientNeed::Role])));
+    for set in peers.values().map(|peer| &peer.set).filter(|set| !has_invalid_users(set)) {
+        let users = handwritten_users(set);
+        cx.report_all(users.filter_map(|user| check_client_needs(cx, set, user, &[ClientNeed::Role])));
     }
 }
 
 /// Reports the first of these that applies: disabled by `reset`, no password, no commands, no keys, unmet needs.
-fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
-    let permissions = deployment.permissions(user);
+fn check_user(cx: &Context<'_>, set: &ServerSet, user: &User) -> Option<Diagnostic> {
+    let permissions = user.permissions();
     let name = &user.name.value;
     // `overridden-acl-rule` reports permissions that a later rule revokes.
-    let undone = (0..user.rules.len()).any(|index| cancelling_rule(deployment, user, index).is_some());
+    let undone = (0..user.rules.len()).any(|index| cancelling_rule(set, user, index).is_some());
     if undone || !user.is_declared {
         return None;
     }
@@ -62,63 +60,52 @@ fn check_user(deployment: &Deployment, user: &User) -> Option<Diagnostic> {
             return None;
         }
         return Some(
-            Diagnostic::new(
-                RULE,
-                reset.span,
-                format!("`{name}` cannot log in: `reset` in its rules disables it"),
-            )
-            .help("remove `reset`, which has no use in a file, or write `on` after it"),
+            cx.finding(reset.span, format!("`{name}` cannot log in: `reset` in its rules disables it"))
+                .help("remove `reset`, which has no use in a file, or write `on` after it"),
         );
     }
-    let takes_certificates = || deployment.configs().any(|server| server.has_certificate_logins());
+    let takes_certificates = || set.servers().any(|server| server.config.has_certificate_logins());
     if !permissions.nopass && !permissions.has_password && user.passwords.is_empty() && !takes_certificates()
     {
         return Some(
-            Diagnostic::new(RULE, user.name.span, format!("`{name}` cannot log in: it has no password"))
+            cx.finding(user.name.span, format!("`{name}` cannot log in: it has no password"))
                 .help_for_spec("add `password.env = \"…\"`, or `enabled = false` to keep it for later")
                 .help_for_files("add `>PASSWORD`, or `off` to keep it for later")
                 .note("\"WRONGPASS invalid username-password pair or user is disabled.\""),
         );
     }
-    let span = rules_span(deployment, user);
-    if permissions.all_selectors().all(AclSelector::has_no_commands)
-        && !may_run_module_commands(deployment, user)
-    {
+    let span = user.rules_span;
+    if permissions.all_selectors().all(AclSelector::has_no_commands) && !may_run_module_commands(set, user) {
         return Some(
-            Diagnostic::new(RULE, span, format!("`{name}` cannot run any command"))
+            cx.finding(span, format!("`{name}` cannot run any command"))
                 .help_for_spec("for an application, add `library = \"client\"`")
                 .help_for_files("allow some in its rules, such as `+@all -@dangerous +info +role`")
                 .note("it can log in, but every command is refused (\"NOPERM …\")"),
         );
     }
     // A user who may run `INFO` is assumed to be for monitoring, and needs no keys.
-    let is_for_monitoring =
-        permissions.allows("info", None) && general_library_span(deployment, user).is_none();
+    let is_for_monitoring = permissions.allows("info", None) && user.general_library_span.is_none();
     if has_data_commands(permissions) && !has_keys(permissions) && !is_for_monitoring {
         return Some(
-            Diagnostic::new(
-                RULE,
-                span,
-                format!("`{name}` cannot use any key: its rules have no key pattern"),
-            )
-            .help("add the keys it needs, such as `~session:*`, or `~*` for all")
-            .note("every command that takes a key is refused (\"NOPERM …\")"),
+            cx.finding(span, format!("`{name}` cannot use any key: its rules have no key pattern"))
+                .help("add the keys it needs, such as `~session:*`, or `~*` for all")
+                .note("every command that takes a key is refused (\"NOPERM …\")"),
         );
     }
-    let in_cluster = deployment.in_cluster()
-        || deployment.configs().any(|config| config.bool_equals(CLUSTER_ENABLED, true));
-    let topology = ClientNeed::for_topology(in_cluster, deployment.is_monitored());
-    check_client_needs(deployment, user, &[topology.as_slice(), &ClientNeed::EVERYWHERE].concat())
-}
-
-fn rules_span(deployment: &Deployment, user: &User) -> Span {
-    let rules = deployment.spec.users.get(&user.name).and_then(|spec| spec.rules.as_ref());
-    rules.map_or(user.name.span, |rules| rules.span)
+    let in_cluster =
+        set.in_cluster() || set.servers().any(|config| config.config.bool_equals(CLUSTER_ENABLED, true));
+    let topology = ClientNeed::for_topology(in_cluster, set.is_monitored());
+    check_client_needs(cx, set, user, &[topology.as_slice(), &ClientNeed::EVERYWHERE].concat())
 }
 
 /// Reports the user of an application if client libraries would fail with it. The fix adds all that it lacks.
-fn check_client_needs(deployment: &Deployment, user: &User, needs: &[ClientNeed]) -> Option<Diagnostic> {
-    let permissions = deployment.permissions(user);
+fn check_client_needs(
+    cx: &Context<'_>,
+    set: &ServerSet,
+    user: &User,
+    needs: &[ClientNeed],
+) -> Option<Diagnostic> {
+    let permissions = user.permissions();
     if !permissions.enabled || !has_application_keys(permissions) || !has_data_commands(permissions) {
         return None;
     }
@@ -138,7 +125,7 @@ fn check_client_needs(deployment: &Deployment, user: &User, needs: &[ClientNeed]
             ClientNeed::Handshake => None,
             _ => continue,
         };
-        let missing = missing_rules(deployment, user, need);
+        let missing = missing_rules(set, user, need);
         if !missing.is_empty() {
             failures.extend(failure);
             rules.extend(missing);
@@ -150,14 +137,14 @@ fn check_client_needs(deployment: &Deployment, user: &User, needs: &[ClientNeed]
 
     let added = rules.join(" ");
     let title = format!("`{}` lacks commands that client libraries send by themselves", user.name.value);
-    let mut diagnostic = Diagnostic::new(RULE, rules_span(deployment, user), title).help(format!(
+    let mut diagnostic = cx.finding(user.rules_span, title).help(format!(
         "add `{added}` at the end of its rules; if your clients do without one, write it with `-`"
     ));
-    if is_broad && general_library_span(deployment, user).is_none() {
+    if is_broad && user.general_library_span.is_none() {
         diagnostic =
             diagnostic.help_for_spec("or write `library = \"client\"`, and keep only the keys in `rules`");
     }
-    if let Some(end) = user.rules.last().and_then(|last| end_of_rule(deployment, user, last)) {
+    if let Some(end) = user.rules.last().and_then(|last| end_of_rule(user, last)) {
         diagnostic = diagnostic.unsafe_fix(end, format!(" {added}"));
     }
     Some(failures.into_iter().fold(diagnostic, Diagnostic::note))
@@ -165,9 +152,9 @@ fn check_client_needs(deployment: &Deployment, user: &User, needs: &[ClientNeed]
 
 /// The rules, such as `+role`, that a user lacks for a need. Empty if one of its commands is denied by name, or its
 /// category is: someone has decided that, and `+evalsha` would undo `-eval`.
-fn missing_rules(deployment: &Deployment, user: &User, need: ClientNeed) -> Vec<String> {
+fn missing_rules(set: &ServerSet, user: &User, need: ClientNeed) -> Vec<String> {
     let mut rules = Vec::new();
-    for (command, subcommand) in need.commands(&deployment.target) {
+    for (command, subcommand) in need.commands(&set.target) {
         let is_denied = user.rules.iter().any(|rule| match &rule.value {
             AclRule::Command { allow: false, name, sub } => {
                 name == command && (sub.is_none() || sub.as_deref() == subcommand)
@@ -183,9 +170,8 @@ fn missing_rules(deployment: &Deployment, user: &User, need: ClientNeed) -> Vec<
         if is_denied {
             return Vec::new();
         }
-        let is_blocked =
-            deployment.platform().service().is_some_and(|service| service.blocks(command, subcommand));
-        if !is_blocked && !deployment.permissions(user).allows(command, subcommand) {
+        let is_blocked = set.platform.service().is_some_and(|service| service.blocks(command, subcommand));
+        if !is_blocked && !user.permissions().allows(command, subcommand) {
             rules.push(subcommand.map_or_else(|| format!("+{command}"), |sub| format!("+{command}|{sub}")));
         }
     }
@@ -193,8 +179,8 @@ fn missing_rules(deployment: &Deployment, user: &User, need: ClientNeed) -> Vec<
 }
 
 /// The catalog lacks the commands of modules, so permissions do not show them.
-fn may_run_module_commands(deployment: &Deployment, user: &User) -> bool {
-    let may_have_modules = deployment.target.build.modules != Modules::NONE || deployment.managed.is_some();
+fn may_run_module_commands(set: &ServerSet, user: &User) -> bool {
+    let may_have_modules = set.target.build.modules != Modules::NONE || set.platform.is_managed();
     may_have_modules
         && user.rules.iter().any(|rule| {
             matches!(rule.value, AclRule::Command { allow: true, .. } | AclRule::Category { allow: true, .. })

@@ -1,22 +1,22 @@
 //! Detects a configuration file that is mounted or copied into a container, but that the server never reads.
 //! The same goes for the modules of an image.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::Model;
+use cachewright_diagnostic::Diagnostic;
 
-use crate::rule;
 use crate::runtime::HostedServer;
+use crate::{Context, checks, rule};
 
 rule!("unused-config-file", group: Settings, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    if let Some(server) = HostedServer::new(model) {
-        diagnostics.extend(check_server(&server));
-        diagnostics.extend(check_modules(&server));
+fn check(cx: &Context<'_>) {
+    if let Some(server) = HostedServer::new(cx.fleet) {
+        cx.report_all(check_server(cx, &server));
+        cx.report_all(check_modules(cx, &server));
     }
 }
 
-fn check_modules(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_modules(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let command = server.runtime.command_without_modules?;
     let image = server.runtime.image?.value;
     let help = match &image.flags_variable {
@@ -24,25 +24,25 @@ fn check_modules(server: &HostedServer<'_>) -> Option<Diagnostic> {
         None => "keep the entrypoint of the image".to_owned(),
     };
     Some(
-        Diagnostic::new(RULE, command, format!("{server} does not load the modules of its image"))
+        cx.finding(command, format!("{server} does not load the modules of its image"))
             .label("this replaces the script that loads them")
             .help(help)
             .note("clients get \"unknown command\" for their commands, and the server cannot load data that has their types"),
     )
 }
 
-fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let runtime = server.runtime;
     let file = runtime.unused_config_files.first()?;
     let help = match runtime.flags_variable {
-        _ if server.config().is_none() => {
+        _ if server.directives().is_none() => {
             "memcached has no configuration file: pass its lines as options".to_owned()
         }
         Some(flags) => format!("add `--include {}` to `{flags}`, or remove the file", file.display()),
         None => "pass its path as the first argument of the server, or remove the file".to_owned(),
     };
     Some(
-        Diagnostic::new(RULE, file.span, format!("{server} never reads {}", file.display()))
+        cx.finding(file.span, format!("{server} never reads {}", file.display()))
             .help(help)
             .note("none of its settings has been in effect, so review them first"),
     )

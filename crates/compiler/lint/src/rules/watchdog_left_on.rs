@@ -1,17 +1,15 @@
 //! Detects the software watchdog, a debugging aid, in the permanent configuration.
 
-use cachewright_diagnostic::Diagnostics;
-use cachewright_model::Model;
 use cachewright_servers::names::WATCHDOG_PERIOD;
 
-use crate::rule;
 use crate::threshold::{Condition, Threshold};
+use crate::{Context, checks, rule};
 
 rule!("watchdog-left-on", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
+fn check(cx: &Context<'_>) {
     Threshold {
-        rule: RULE,
         setting: WATCHDOG_PERIOD,
         fails_if: Condition::Above(0),
         title: |servers, _| format!("the software watchdog of {servers} is always on"),
@@ -19,5 +17,5 @@ fn check(model: &Model, diagnostics: &mut Diagnostics) {
         suggested_value: 0.into(),
         note: Some("it interrupts the server with signals, and is only meant for debugging"),
     }
-    .check(model, diagnostics);
+    .check(cx);
 }

@@ -2,45 +2,44 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
-use cachewright_model::{Deployment, Model, Node, ReadConfig, SettingValue};
+use cachewright_diagnostic::Diagnostics;
+use cachewright_model::{ConfigValue, Node, ServerSet};
 use cachewright_servers::names::{SSL_MIN_VERSION, TLS_CIPHERS, TLS_PORT, TLS_PROTOCOLS};
 use cachewright_servers::value::Value;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("weak-tls", group: Security, level: Warning, enabled: ByDefault, needs: Settings);
+checks!(Fleet(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for servers in model.servers_and_sentinels() {
-        diagnostics.append(check_servers(servers));
+fn check(cx: &Context<'_>) {
+    for servers in cx.fleet.servers_and_sentinels() {
+        cx.report_all(check_servers(cx, servers));
     }
-    for deployment in model.memcached() {
-        diagnostics.append(check_memcached(deployment));
+    for set in cx.fleet.memcached() {
+        cx.report_all(check_memcached(cx, set));
     }
 }
 
-fn check_memcached(deployment: &Deployment) -> Diagnostics {
+fn check_memcached(cx: &Context<'_>, set: &ServerSet) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported = BTreeSet::new();
-    for option in deployment.nodes.iter().filter_map(|node| node.overrides.get(SSL_MIN_VERSION)) {
-        let version = match option.first_arg().map(str::trim) {
+    for option in set.nodes.iter().filter_map(|node| node.config.settings.own.get(SSL_MIN_VERSION)) {
+        let version = match option.value.words().first().map(|word| word.trim()) {
             Some("0" | "tlsv1.0") => "1.0",
             Some("1" | "tlsv1.1") => "1.1",
             _ => continue,
         };
-        let span = option.origin.span().unwrap_or(deployment.name.span);
+        let span = option.origin.span().unwrap_or(set.name.span);
         if !reported.insert(span) {
             continue;
         }
-        let title = format!(
-            "`ssl_min_version` of `{}` allows TLS {version}, which is deprecated",
-            deployment.name.value
-        );
+        let title =
+            format!("`ssl_min_version` of `{}` allows TLS {version}, which is deprecated", set.name.value);
         diagnostics.push(
-            Diagnostic::new(RULE, span, title)
+            cx.finding(span, title)
                 .help("write 2 for TLS 1.2 and later, which is the default, or 3 for TLS 1.3 only")
-                .owned_by(&deployment.name),
+                .owned_by(&set.name),
         );
     }
     diagnostics
@@ -69,32 +68,31 @@ const LIST_SETTINGS: [ListSetting; 2] = [
     },
 ];
 
-fn check_servers(servers: &Deployment) -> Diagnostics {
+fn check_servers(cx: &Context<'_>, servers: &ServerSet) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported = BTreeSet::new();
     for node in &servers.nodes {
         for ListSetting { name, weak_entries, help, note } in LIST_SETTINGS {
             let Some(text) = tls_setting_text(servers, node, name) else { continue };
             let weak = weak_entries(&text);
-            let span = servers.config_for(node).setting_or_node_span(name);
+            let span = node.setting_or_node_span(name);
             if weak.is_empty() || !reported.insert((name, span)) {
                 continue;
             }
             let title = format!("`{name}` of {servers} is insecure: it allows `{}`", weak.join("`, `"));
-            diagnostics
-                .push(Diagnostic::new(RULE, span, title).help(help).note(note).owned_by(servers.owner()));
+            diagnostics.push(cx.finding(span, title).help(help).note(note).owned_by(servers.owner()));
         }
     }
     diagnostics
 }
 
 /// The text of a setting, if the servers use TLS.
-fn tls_setting_text(servers: &Deployment, node: &Node, name: &str) -> Option<String> {
-    if servers.spec.tls.is_none() && servers.config_for(node).number(TLS_PORT)? == 0 {
+fn tls_setting_text(servers: &ServerSet, node: &Node, name: &str) -> Option<String> {
+    if servers.tls.is_none() && node.config.number(TLS_PORT)? == 0 {
         return None;
     }
-    match &servers.config_for(node).setting(name)?.value {
-        SettingValue::Value(Value::Text(text)) => Some(String::from_utf8_lossy(text).into_owned()),
+    match &node.config.setting(name)?.value {
+        ConfigValue::Known(Value::Text(text)) => Some(String::from_utf8_lossy(text).into_owned()),
         _ => None,
     }
 }

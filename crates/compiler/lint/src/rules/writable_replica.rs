@@ -1,49 +1,42 @@
 //! Detects `replica-read-only no`: writes to a replica are lost at its next full sync.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, Model, ReadConfig, Topology};
+use cachewright_diagnostic::{Diagnostics, Span};
+use cachewright_model::{ServerSet, Topology};
 use cachewright_servers::names::REPLICA_READ_ONLY;
 
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("writable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
+checks!(Servers(check));
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        let replicates =
-            matches!(deployment.topology, Topology::Replicated { .. } | Topology::Sentinel { .. });
-        if replicates && deployment.nodes.len() > 1 {
-            diagnostics.append(check_deployment(deployment));
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    let replicates = matches!(set.topology, Topology::Replicated { .. } | Topology::Sentinel { .. });
+    if replicates && set.nodes.len() > 1 {
+        cx.report_all(check_deployment(cx, set));
     }
 }
 
 /// Reports each spec line once. The primary's setting counts too, because it may become a replica.
-fn check_deployment(deployment: &Deployment) -> Diagnostics {
+fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
-    for node in &deployment.nodes {
-        let span = deployment.config_for(node).setting_or_node_span(REPLICA_READ_ONLY);
-        if deployment.config_for(node).boolean(REPLICA_READ_ONLY) != Some(false) || reported.contains(&span) {
+    for node in &set.nodes {
+        let span = node.setting_or_node_span(REPLICA_READ_ONLY);
+        if node.config.boolean(REPLICA_READ_ONLY) != Some(false) || reported.contains(&span) {
             continue;
         }
         reported.push(span);
-        let name = &deployment.name.value;
-        let problem = if node.overrides.get(REPLICA_READ_ONLY).is_some() {
+        let name = &set.name.value;
+        let problem = if node.config.setting(REPLICA_READ_ONLY).is_some() {
             format!("as a replica, `{}` of `{name}` accepts writes and loses them", node.id)
         } else {
             format!("replicas of `{name}` accept writes and lose them")
         };
         let title = format!("{problem}: `{REPLICA_READ_ONLY}` is off");
-        let diagnostic = Diagnostic::new(RULE, span, title)
-            .suggest_at(
-                deployment.config_for(node).value_span(REPLICA_READ_ONLY),
-                "use the default",
-                REPLICA_READ_ONLY,
-                true,
-            )
-            .note("the writes stay on that replica until its next full sync discards them")
-            .owned_by(name);
+        let diagnostic = cx
+            .finding(span, title)
+            .suggest_at(node.config.value_span(REPLICA_READ_ONLY), "use the default", REPLICA_READ_ONLY, true)
+            .note("the writes stay on that replica until its next full sync discards them");
         diagnostics.push(diagnostic);
     }
     diagnostics

@@ -1,7 +1,7 @@
 //! Detects a `min-replicas-to-write` equal to the number of replicas, so that losing one stops all writes.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Span};
-use cachewright_model::{Deployment, Model, Topology};
+use cachewright_diagnostic::{Diagnostics, Span};
+use cachewright_model::{ServerSet, Topology};
 use cachewright_servers::names::MIN_REPLICAS_TO_WRITE;
 
 use super::impossible_writes::describe_replicas;
@@ -9,51 +9,50 @@ use crate::failover::{
     FaultTolerance, ObstacleKind, ObstacleRule, fault_tolerance, min_replicas_to_write, possible_primaries,
     requires_replicas_to_write,
 };
-use crate::rule;
+use crate::{Context, checks, rule};
 
 rule!("writes-need-every-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Replicas, tag: Disruptive);
+checks!(Servers(check));
 // Registers this as the rule that reports a failover after which too few replicas are left.
 inventory::submit!(ObstacleRule {
     rule: RULE,
     covers: |kind| matches!(kind, ObstacleKind::TooFewReplicas { .. })
 });
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    for deployment in model.servers() {
-        // Deployments that declare `survives` are left to the rule `does-not-survive`.
-        let declares_survives = fault_tolerance(deployment) != FaultTolerance::Undeclared;
-        if deployment.all_nodes_resolved && !declares_survives && requires_replicas_to_write(deployment) {
-            diagnostics.append(check_deployment(deployment));
-        }
+fn check(cx: &Context<'_>, set: &ServerSet) {
+    // Deployments that declare `survives` are left to the rule `does-not-survive`.
+    let declares_survives = fault_tolerance(set) != FaultTolerance::Undeclared;
+    if set.all_nodes_resolved && !declares_survives && requires_replicas_to_write(set) {
+        cx.report_all(check_deployment(cx, set));
     }
 }
 
 /// Reports one finding per spec line that sets `min-replicas-to-write`.
-fn check_deployment(deployment: &Deployment) -> Diagnostics {
+fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Diagnostics {
     let mut diagnostics = Diagnostics::default();
     let mut reported: Vec<Span> = Vec::new();
-    for (node, replicas) in possible_primaries(deployment) {
-        let span = deployment.config_for(node).setting_or_node_span(MIN_REPLICAS_TO_WRITE);
-        let required = min_replicas_to_write(&deployment.config_for(node))
-            .and_then(|required| usize::try_from(required).ok());
+    for (node, replicas) in possible_primaries(set) {
+        let span = node.setting_or_node_span(MIN_REPLICAS_TO_WRITE);
+        let required =
+            min_replicas_to_write(&set.server(node)).and_then(|required| usize::try_from(required).ok());
         if replicas == 0 || required != Some(replicas) || reported.contains(&span) {
             continue;
         }
         reported.push(span);
-        let name = &deployment.name.value;
+        let name = &set.name.value;
         let title = format!(
             "if one replica of `{name}` fails, its primary refuses writes: `{MIN_REPLICAS_TO_WRITE}` is {replicas}, and {}",
-            describe_replicas(deployment, replicas)
+            describe_replicas(set, replicas)
         );
         let help = match replicas {
             1 => "add a replica".to_owned(),
             _ => format!("lower it to {}, or add a replica", replicas - 1),
         };
-        let mut diagnostic = Diagnostic::new(RULE, span, title).help(help);
-        if !matches!(deployment.topology, Topology::Replicated { .. }) {
+        let mut diagnostic = cx.finding(span, title).help(help);
+        if !matches!(set.topology, Topology::Replicated { .. }) {
             diagnostic = diagnostic.note("after a failover, the new primary has one replica fewer and refuses writes until the old one is back");
         }
-        diagnostics.push(diagnostic.owned_by(name));
+        diagnostics.push(diagnostic);
     }
     diagnostics
 }

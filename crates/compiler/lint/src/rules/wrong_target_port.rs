@@ -1,24 +1,24 @@
 //! Detects a container whose published ports all miss the server.
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics};
+use cachewright_diagnostic::Diagnostic;
 use cachewright_model::runtime::{DEFAULT_PORTS, PortScope};
-use cachewright_model::{Model, ReadConfig};
 use cachewright_servers::names::CLUSTER_ENABLED;
 use cachewright_servers::value::BUS_PORT_OFFSET;
 
-use crate::rule;
 use crate::runtime::{HostedServer, Listeners};
+use crate::{Context, checks, rule};
 
 rule!("wrong-target-port", group: Topology, level: Warning, enabled: ByDefault, needs: Runtime);
+checks!(Hosted(check));
 
 /// Redis Insight, which some images run beside the server.
 const INSIGHT_PORT: u16 = 8001;
 
-fn check(model: &Model, diagnostics: &mut Diagnostics) {
-    diagnostics.extend(HostedServer::new(model).as_ref().and_then(check_server));
+fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
+    cx.report_all(check_server(cx, server));
 }
 
-fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
+fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let runtime = server.runtime;
     let listeners = server.listeners()?;
     // An unused file probably has the intended port.
@@ -45,7 +45,7 @@ fn check_server(server: &HostedServer<'_>) -> Option<Diagnostic> {
         Some(server_port) => format!("forward them to port {server_port} of the container"),
         None => "remove the port".to_owned(),
     };
-    Some(Diagnostic::new(RULE, port.span, title).help(help))
+    Some(cx.finding(port.span, title).help(help))
 }
 
 /// Whether a port of the container is meant for something other than the server's clients.

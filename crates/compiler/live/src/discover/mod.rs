@@ -12,8 +12,8 @@ mod sets;
 
 use std::net::{IpAddr, ToSocketAddrs};
 
+use cachewright_model::NodeKind;
 use cachewright_model::peers::{Endpoint, same_host};
-use cachewright_model::{NodeKind, ReadConfig};
 use cachewright_servers::names::{REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT};
 
 pub use self::peers::running_endpoint;
@@ -288,7 +288,7 @@ impl FoundServer {
             && let Some(port @ 1..) = state.config.number_as::<u16>(REPLICA_ANNOUNCE_PORT)
         {
             let address = self.network_address();
-            let host = state.config.text(REPLICA_ANNOUNCE_IP).unwrap_or(address.host);
+            let host = state.config.text(REPLICA_ANNOUNCE_IP).unwrap_or(&address.host).to_owned();
             self.add_address(Address { host, port, ..address });
         }
     }

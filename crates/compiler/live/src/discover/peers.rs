@@ -1,7 +1,7 @@
 //! The addresses that a server reports: its own, and those of its peers.
 
+use cachewright_model::NodeKind;
 use cachewright_model::peers::{self, Endpoint};
-use cachewright_model::{NodeKind, ReadConfig};
 use cachewright_servers::names::TLS_PORT;
 
 use super::FoundServer;
@@ -59,6 +59,7 @@ pub fn running_endpoint(address: &Address, state: &NodeState) -> Endpoint {
             server
                 .config
                 .text(name)
+                .map(str::to_owned)
                 .or_else(|| server.config.number_as::<u16>(name).map(|port| port.to_string()))
         });
         // Our address may lead through a tunnel, and only the server knows its own ports.

@@ -85,7 +85,7 @@ impl<'a> ObservedSet<'a> {
             let node = AnyNode::new(deployment, node);
             SetMember {
                 name: node.id().to_string(),
-                endpoint: Endpoint::from_node(model, &node),
+                endpoint: Endpoint::from_node(model.host(node.host()), &node),
                 observed: observed(&node),
                 is_initial_primary: deployment.is_initial_primary(node.node),
             }
@@ -98,7 +98,10 @@ impl<'a> ObservedSet<'a> {
                 if let Some(monitored) =
                     observed(&sentinel).and_then(|state| state.monitor(&monitor.master_name))
                 {
-                    set.add_vote(&Endpoint::from_node(model, &sentinel), &monitored.primary);
+                    set.add_vote(
+                        &Endpoint::from_node(model.host(sentinel.host()), &sentinel),
+                        &monitored.primary,
+                    );
                 }
             }
         }

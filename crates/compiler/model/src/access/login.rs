@@ -9,7 +9,7 @@ use cachewright_servers::names::{
 use cachewright_servers::value::Value;
 
 use crate::users::DEFAULT_USER;
-use crate::{Deployment, Node, Origin, Setting, SettingValue, User};
+use crate::{ConfigValue, Node, Origin, ServerSet, Setting, User};
 
 /// The first version where `bind` does not turn off protected mode (networking.c of 6.2.14 and 7.0.15).
 const PROTECTED_MODE_IGNORES_BIND: Version = Version::new(7, 0, 0);
@@ -26,38 +26,38 @@ pub enum Authentication {
 }
 
 /// The default user, if users are declared or derived.
-pub fn default_user(deployment: &Deployment) -> Option<&User> {
-    deployment.users.iter().find(|user| user.name.value == DEFAULT_USER)
+pub fn default_user(set: &ServerSet) -> Option<&User> {
+    set.users.iter().find(|user| user.name.value == DEFAULT_USER)
 }
 
-pub fn authentication(deployment: &Deployment, node: &Node) -> Authentication {
-    if deployment.is_memcached() {
-        return memcached_authentication(deployment, node);
+pub fn authentication(set: &ServerSet, node: &Node) -> Authentication {
+    if set.is_memcached() {
+        return memcached_authentication(node);
     }
-    if let Some(user) = default_user(deployment) {
-        if is_passwordless(deployment, user) {
+    if let Some(user) = default_user(set) {
+        if user.is_open() {
             return Authentication::NotRequired;
         }
         // Without `users` in the spec, the default user is derived, and its password is what the spec sets.
         let span = match user.passwords.first() {
-            Some(password) if !deployment.declares_users() => password.span,
+            Some(password) if !set.declares_users() => password.span,
             _ => user.name.span,
         };
         return Authentication::Required(span);
     }
-    if has_unmanaged_users(deployment, node) {
+    if has_unmanaged_users(set, node) {
         return Authentication::Unknown;
     }
-    match deployment.setting(node, REQUIREPASS).filter(|setting| is_non_empty(setting)) {
+    match node.config.setting(REQUIREPASS).filter(|setting| is_non_empty(setting)) {
         Some(setting) => Authentication::Required(setting.origin.span().unwrap_or(node.span)),
         None => Authentication::NotRequired,
     }
 }
 
-fn memcached_authentication(deployment: &Deployment, node: &Node) -> Authentication {
+fn memcached_authentication(node: &Node) -> Authentication {
     for name in [AUTH_FILE, ENABLE_SASL] {
-        if let Some(setting) = deployment.setting(node, name)
-            && setting.value != SettingValue::Value(Value::Bool(false))
+        if let Some(setting) = node.config.setting(name)
+            && setting.value != ConfigValue::Known(Value::Bool(false))
         {
             return Authentication::Required(setting.origin.span().unwrap_or(node.span));
         }
@@ -66,57 +66,47 @@ fn memcached_authentication(deployment: &Deployment, node: &Node) -> Authenticat
 }
 
 /// Whether users are set in `user` lines or an ACL file that is neither rendered nor read.
-pub fn has_unmanaged_users(deployment: &Deployment, node: &Node) -> bool {
-    let has_unread_file = is_written(deployment, node, ACLFILE) && !deployment.declares_users();
-    has_unread_file || is_written(deployment, node, USER)
+pub fn has_unmanaged_users(set: &ServerSet, node: &Node) -> bool {
+    let has_unread_file = is_written(node, ACLFILE) && !set.declares_users();
+    has_unread_file || is_written(node, USER)
 }
 
 /// Whether the input itself gives a setting a value that is not empty. Derived values do not count.
-fn is_written(deployment: &Deployment, node: &Node, name: &str) -> bool {
-    let Some(setting) = deployment.setting(node, name) else { return false };
+fn is_written(node: &Node, name: &str) -> bool {
+    let Some(setting) = node.config.setting(name) else { return false };
     is_non_empty(setting) && !matches!(setting.origin, Origin::Derived(..))
 }
 
-/// Whether the user needs no password. Passwords are written after `nopass`, and cancel it.
-pub fn is_passwordless(deployment: &Deployment, user: &User) -> bool {
-    if !user.passwords.is_empty() {
-        return false;
-    }
-    let permissions = deployment.permissions(user);
-    permissions.enabled && permissions.nopass
-}
-
 /// Whether protected mode refuses other hosts if no password is needed.
-pub fn protected_mode_applies(deployment: &Deployment, node: &Node) -> bool {
-    let value = |name| deployment.setting(node, name).map(|setting| &setting.value);
-    let is_off = value(PROTECTED_MODE) == Some(&SettingValue::Value(Value::Bool(false)));
+pub fn protected_mode_applies(set: &ServerSet, node: &Node) -> bool {
+    let value = |name| node.config.setting(name).map(|setting| &setting.value);
+    let is_off = value(PROTECTED_MODE) == Some(&ConfigValue::Known(Value::Bool(false)));
     let has_bind = match value(BIND) {
         None => false,
-        Some(SettingValue::Value(Value::Addresses(addresses))) => !addresses.is_empty(),
+        Some(ConfigValue::Known(Value::Addresses(addresses))) => !addresses.is_empty(),
         Some(_) => true,
     };
-    !is_off && (deployment.target.versions.first >= PROTECTED_MODE_IGNORES_BIND || !has_bind)
+    !is_off && (set.target.versions.first >= PROTECTED_MODE_IGNORES_BIND || !has_bind)
 }
 
 /// Whether a node only accepts clients on its own host.
-pub fn refuses_other_hosts(deployment: &Deployment, node: &Node) -> bool {
-    authentication(deployment, node) == Authentication::NotRequired
-        && protected_mode_applies(deployment, node)
+pub fn refuses_other_hosts(set: &ServerSet, node: &Node) -> bool {
+    authentication(set, node) == Authentication::NotRequired && protected_mode_applies(set, node)
 }
 
 /// Whether a password is set. An empty one does not count.
 pub fn is_non_empty(setting: &Setting) -> bool {
-    !matches!(&setting.value, SettingValue::Value(Value::Text(text)) if text.is_empty())
+    setting.value != ConfigValue::Unset && !setting.is(&Value::Text(Vec::new()))
 }
 
 /// Whether clients need a certificate on every open port.
-pub fn requires_client_certificate(deployment: &Deployment, node: &Node) -> bool {
-    let number = |name| match deployment.setting(node, name).map(|setting| &setting.value) {
-        Some(SettingValue::Value(Value::Integer(number))) => Some(*number),
+pub fn requires_client_certificate(node: &Node) -> bool {
+    let number = |name| match node.config.setting(name).map(|setting| &setting.value) {
+        Some(ConfigValue::Known(Value::Integer(number))) => Some(*number),
         _ => None,
     };
     let has_plain_port = number(PORT) != Some(0);
-    let auth = deployment.setting(node, TLS_AUTH_CLIENTS).map(|setting| &setting.value);
-    let is_required = matches!(auth, None | Some(SettingValue::Value(Value::Enum("yes"))));
+    let auth = node.config.setting(TLS_AUTH_CLIENTS).map(|setting| &setting.value);
+    let is_required = matches!(auth, None | Some(ConfigValue::Known(Value::Enum("yes"))));
     !has_plain_port && number(TLS_PORT).is_some_and(|port| port != 0) && is_required
 }

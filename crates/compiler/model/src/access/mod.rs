@@ -3,12 +3,13 @@
 //! report about a new server all use this module.
 
 mod login;
+mod memcached;
 mod powers;
 mod reach;
 
 pub use self::login::{
-    Authentication, authentication, default_user, has_unmanaged_users, is_non_empty, is_passwordless,
-    protected_mode_applies, refuses_other_hosts, requires_client_certificate,
+    Authentication, authentication, default_user, has_unmanaged_users, is_non_empty, protected_mode_applies,
+    refuses_other_hosts, requires_client_certificate,
 };
 pub use self::powers::{HELLO_CHANNEL, Power, clients_control_sentinel, is_admin, is_harmless, powers};
 pub use self::reach::{Reachability, address_reachability, node_reachability};

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use cachewright_servers::names::{REPLICAOF, SLAVEOF};
 use strum::VariantArray;
 
-use crate::Deployment;
+use crate::ServerSet;
 use crate::users::{AclSelector, Permissions};
 
 /// Sentinels trust each message on this channel to come from another sentinel (`sentinelProcessHelloMessage`,
@@ -90,8 +90,8 @@ pub fn powers(permissions: &Permissions, is_monitored: bool) -> BTreeSet<Power> 
 }
 
 /// Whether the clients of a sentinel have a [`Power`] there, because no user can look up servers without one.
-pub fn clients_control_sentinel(set: &Deployment) -> bool {
-    !set.users.iter().map(|user| set.permissions(user)).any(|permissions| {
+pub fn clients_control_sentinel(set: &ServerSet) -> bool {
+    !set.users.iter().map(|user| user.permissions()).any(|permissions| {
         permissions.enabled
             && permissions.allows("sentinel", Some("get-master-addr-by-name"))
             && powers(permissions, true).is_empty()

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use cachewright_servers::names::{BIND, PORT, TLS_PORT};
 use cachewright_servers::value::Value;
 
-use crate::{Model, Node, Setting, SettingValue, Settings, is_wildcard};
+use crate::{ConfigValue, Host, ServerConfig, Setting, is_wildcard};
 
 /// How widely a server is reachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,19 +19,19 @@ pub enum Reachability {
 }
 
 /// How widely a node is reachable, based on its ports and `bind` addresses; `None` if they are unknown.
-pub fn node_reachability(model: &Model, shared: &Settings, node: &Node) -> Option<Reachability> {
-    let setting = |name| node.overrides.get(name).or_else(|| shared.get(name));
+pub fn node_reachability(host: &Host, config: &ServerConfig) -> Option<Reachability> {
+    let setting = |name| config.setting(name);
     // Without any TCP port, only its Unix socket is left.
-    let has_no_port = setting(PORT).is_some_and(|port| port.value == SettingValue::Value(Value::Integer(0)));
+    let has_no_port = setting(PORT).is_some_and(|port| port.value == ConfigValue::Known(Value::Integer(0)));
     if has_no_port && setting(TLS_PORT).and_then(Setting::port).is_none() {
         return Some(Reachability::Host);
     }
-    let host = model.host(node.host).address.value.as_str();
+    let host = host.address.as_str();
     // A server without `bind` listens on all addresses.
     let Some(bind) = setting(BIND) else {
         return Some(address_reachability(host).max(Reachability::Network));
     };
-    let SettingValue::Value(Value::Addresses(addresses)) = &bind.value else { return None };
+    let ConfigValue::Known(Value::Addresses(addresses)) = &bind.value else { return None };
     addresses.iter().map(|address| bind_reachability(&String::from_utf8_lossy(address), host)).max()
 }
 

@@ -1,7 +1,7 @@
 //! Builds the model of a cache that already exists on a managed service. Its values and ACL rules go
 //! through the same parsers as those of a spec, and its nodes get the names that a spec would give them.
 
-use std::sync::Arc;
+use crate::{Doubt, Part, ServerConfig, ServerSet, SettingKey};
 
 use cachewright_diagnostic::{Diagnostics, Owner, Sources, Span, Spanned};
 use cachewright_servers::catalog::Target;
@@ -15,13 +15,12 @@ use super::target::lower_build;
 use super::{hosts, managed, redis};
 use crate::placement::MAX_SHARDS;
 use crate::placement::slots::even_slots;
+use crate::server::NO_ADDRESS_SUFFIX;
 use crate::spec::{DeclaredModule, DeploymentSpec, HostSpec, Port, Replicas, TlsSpec, TopologyKind};
-use crate::topology::NO_ADDRESS_SUFFIX;
 use crate::users::{UserInputs, users};
 use crate::{
-    Deployment, Derivation, ExistingCache, Host, HostId, Model, Node, NodeId, NodeKind, Origin,
-    ParameterFamily, Persistence, Property, Setting, SettingValue, Settings, Shard, ShardId, Topology,
-    WrittenParameter,
+    ConfigValue, Deployment, Derivation, ExistingCache, Host, HostId, Model, Node, NodeId, NodeKind, Origin,
+    ParameterFamily, Persistence, Property, Setting, Settings, Shard, ShardId, Topology, WrittenParameter,
 };
 
 /// Returns a model with one deployment. The caller sets its [`Model::knowledge`].
@@ -33,9 +32,10 @@ pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut D
     let version = cache.version;
     let target = Target::new(version.engine, version.catalog_version(), lower_build(None));
     let mut model = Model::new(name.value.clone(), name.span.shrink_to_start());
-    let mut deployment = Deployment::new(NodeKind::Server, name.clone(), target, version.span);
     let declared = declaration(cache);
-    deployment.tls = declared.topology.and_then(|topology| redis::tls(&declared, topology, &target));
+    let tls = declared.topology.and_then(|topology| redis::tls(&declared, topology, &target));
+    let servers = ServerSet { tls, ..ServerSet::new(NodeKind::Server, name.clone(), target, version.span) };
+    let mut deployment = Deployment::new(servers, declared);
     add_nodes(cache, &mut deployment, &mut model.hosts);
     if let (Some(endpoint), Some(host)) = (&cache.details.endpoint, model.hosts.first_mut()) {
         diagnostics.extend(hosts::check_address(endpoint));
@@ -72,15 +72,14 @@ pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut D
         is_watched: false,
         has_aof: redis::has_aof(&config.settings),
         target: &target,
-        all_channels_by_default: redis::pubsub_default_is_allchannels(&config.settings),
+        dialect: super::set::acl_dialect(&target, &config.settings),
         requirepass: cache.password.as_ref(),
         deployment: name,
         sources,
     };
-    deployment.users = users(&inputs, diagnostics);
-    deployment.shared_settings = Arc::new(config.settings);
-    deployment.invalid_settings = config.invalid_settings;
-    deployment.spec = Arc::new(declared);
+    deployment.users = users(&inputs, diagnostics).into();
+    let doubts = config.doubts();
+    super::set::complete(&mut deployment, config.settings, doubts);
 
     // `parameters.own` are those that only the service has, and not the server.
     let family = ParameterFamily::built_in(cache.service, &version.family);
@@ -120,23 +119,24 @@ fn declaration(cache: &ExistingCache) -> DeploymentSpec {
 
 /// Adds each node with a host of its own, and sets the topology.
 fn add_nodes(cache: &ExistingCache, deployment: &mut Deployment, hosts: &mut Vec<Host>) {
+    let base = &ServerConfig::new(NodeKind::Server, deployment.target);
     let mut nodes = Vec::new();
     deployment.topology = match cache.shards {
         Some(count) => {
             let mut shards = Vec::new();
             for (slots, number) in even_slots(count.value.clamp(1, MAX_SHARDS)).into_iter().zip(1..) {
                 let prefix = format!("{}-{number}", cache.name.value);
-                let primary = add_shard(cache, &prefix, count.span, &mut nodes, hosts);
+                let primary = add_shard(cache, &prefix, count.span, base, &mut nodes, hosts);
                 let replicas = (primary + 1..=primary + usize::from(cache.replicas.value)).collect();
                 shards.push(Shard { id: ShardId(number), primary, replicas, slots, has_pinned_slots: false });
             }
             Topology::Cluster { shards }
         }
         None if cache.replicas.value > 0 => Topology::Replicated {
-            primary: add_shard(cache, &cache.name, cache.replicas.span, &mut nodes, hosts),
+            primary: add_shard(cache, &cache.name, cache.replicas.span, base, &mut nodes, hosts),
         },
         None => {
-            add_shard(cache, &cache.name, cache.name.span, &mut nodes, hosts);
+            add_shard(cache, &cache.name, cache.name.span, base, &mut nodes, hosts);
             Topology::Standalone
         }
     };
@@ -148,6 +148,7 @@ fn add_shard(
     cache: &ExistingCache,
     prefix: &str,
     span: Span,
+    base: &ServerConfig,
     nodes: &mut Vec<Node>,
     hosts: &mut Vec<Host>,
 ) -> usize {
@@ -160,7 +161,8 @@ fn add_shard(
             host: HostId(hosts.len()),
             span,
             port,
-            overrides: Settings::default(),
+            config: base.clone(),
+            runtime: None,
         });
         hosts.push(Host {
             address: Spanned::new(format!("{name}{NO_ADDRESS_SUFFIX}"), span),
@@ -201,14 +203,14 @@ fn add_parameter(
 fn add_properties(cache: &ExistingCache, deployment: &Deployment, settings: &mut Settings) {
     if deployment.in_cluster() {
         let origin = Origin::Derived(Derivation::Topology, cache.name.span);
-        set(settings, deployment, CLUSTER_ENABLED, SettingValue::Value(Value::Bool(true)), origin);
+        set(settings, deployment, CLUSTER_ENABLED, ConfigValue::Known(Value::Bool(true)), origin);
     }
     if let Some(password) = &cache.password {
-        let value = SettingValue::Secret(password.value.clone());
+        let value = ConfigValue::from_reference(password.value.clone());
         set(settings, deployment, REQUIREPASS, value, Origin::Deployment(password.span));
     }
     if let Some(memory) = cache.memory {
-        let value = SettingValue::Value(Value::Bytes(memory.value));
+        let value = ConfigValue::Known(Value::Bytes(memory.value));
         set(settings, deployment, MAXMEMORY, value, Origin::Deployment(memory.span));
     }
 
@@ -217,26 +219,25 @@ fn add_properties(cache: &ExistingCache, deployment: &Deployment, settings: &mut
     // One save point if the cache takes snapshots, and otherwise none.
     let snapshots = Persistence::SNAPSHOTS.into_iter().filter(|(other, _)| *other == persistence);
     let points = snapshots.map(|(_, seconds)| SavePoint { seconds, changes: 1 }).collect();
-    set(settings, deployment, SAVE, SettingValue::Value(Value::Save(points)), origin);
+    set(settings, deployment, SAVE, ConfigValue::Known(Value::Save(points)), origin);
     if matches!(persistence, Persistence::AofEverySecond | Persistence::AofEveryWrite) {
-        set(settings, deployment, APPENDONLY, SettingValue::Value(Value::Bool(true)), origin);
+        set(settings, deployment, APPENDONLY, ConfigValue::Known(Value::Bool(true)), origin);
     }
     if persistence == Persistence::AofEveryWrite {
-        set(settings, deployment, APPENDFSYNC, SettingValue::Value(Value::Enum("always")), origin);
+        set(settings, deployment, APPENDFSYNC, ConfigValue::Known(Value::Enum("always")), origin);
     }
 }
 
 /// Sets a directive, if the version of the deployment has it.
-fn set(settings: &mut Settings, deployment: &Deployment, name: &str, value: SettingValue, origin: Origin) {
-    let Some((directive, name)) = deployment.lookup_directive(name) else { return };
+fn set(settings: &mut Settings, deployment: &Deployment, name: &str, value: ConfigValue, origin: Origin) {
+    if deployment.lookup_directive(name).is_none() {
+        return;
+    }
+    let target = &deployment.target;
+    let value_span = if let Origin::Deployment(span) = origin { Some(span) } else { None };
     settings.set(Setting {
-        name: name.to_owned(),
-        directive: Some(directive),
-        value,
-        origin,
-        value_span: if let Origin::Deployment(span) = origin { Some(span) } else { None },
-        line_spans: Vec::new(),
-        overridden: Vec::new(),
+        value_span,
+        ..Setting::new(&SettingKey::setting(target, name), target, value, origin)
     });
 }
 
@@ -244,23 +245,24 @@ fn set(settings: &mut Settings, deployment: &Deployment, name: &str, value: Sett
 /// comparison does not mistake them for defaults.
 fn mark_unknown(cache: &ExistingCache, deployment: &mut Deployment) {
     let Some(managed) = &mut deployment.managed else { return };
-    let invalid = &mut deployment.invalid_settings;
+    let set = &mut deployment.set;
     for property in cache.unknown_properties() {
         managed.unknown.push(property);
         match property {
             // Rules that need the version declare that themselves.
             Property::Version => {}
-            Property::Password => _ = invalid.insert(REQUIREPASS.to_owned()),
-            _ => _ = invalid.insert(property.name().to_owned()),
+            Property::Password => set.change_doubts(|doubts| doubts.add(REQUIREPASS, Doubt::Invalid)),
+            Property::Users => _ = set.unknown_parts.insert(Part::Users),
+            Property::Replicas => _ = set.unknown_parts.insert(Part::Replicas),
+            _ => set.change_doubts(|doubts| doubts.add(property.name(), Doubt::Invalid)),
         }
     }
     for name in cache.unknown_parameters() {
         managed.values.hide_parameter(name);
-        invalid.insert(name.to_owned());
+        set.change_doubts(|doubts| doubts.add(name, Doubt::Invalid));
     }
     if cache.may_have_other_parameters() {
         managed.values.hide_unset_parameters();
-        // An invalid `config` makes every setting count as unknown.
-        invalid.insert("config".to_owned());
+        set.change_doubts(|doubts| doubts.add_about_all(Doubt::Invalid));
     }
 }

@@ -12,7 +12,7 @@ use super::redis::{DEFAULT_PORT, NodeLayout, require_key};
 use crate::placement;
 use crate::placement::{Placement, PlacementHost, PlacementProblem, PlacementRequest};
 use crate::spec::{DeploymentSpec, HostEntry, Replicas, Survives, TopologyKind};
-use crate::topology::{HostId, NodeId, Shard, ShardId, Topology};
+use crate::{HostId, NodeId, Shard, ShardId, Topology};
 
 /// Places the nodes of a cluster on its hosts. Returns `None` if a mistake in the spec prevents that.
 pub(super) fn place(

@@ -13,8 +13,8 @@ use cachewright_servers::names::REQUIREPASS;
 use super::resolve::{self, ResolvedName};
 use super::setting::{self, ParsedEntry, RawSetting};
 use crate::origin::Origin;
-use crate::settings::{Setting, SettingValue, Settings};
 use crate::spec::{ConfigEntry, ConfigTable, SecretRef};
+use crate::{Doubt, Doubts, Setting, SettingKey, Settings};
 
 /// Which `config` table a setting comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,6 +22,8 @@ pub enum ConfigLevel {
     Profile,
     Deployment,
     Node,
+    /// The own files or flags of a server that has no spec.
+    File,
 }
 
 impl ConfigLevel {
@@ -30,6 +32,7 @@ impl ConfigLevel {
             ConfigLevel::Profile => Origin::Profile(span),
             ConfigLevel::Deployment => Origin::Deployment(span),
             ConfigLevel::Node => Origin::Node(span),
+            ConfigLevel::File => Origin::Written(Some(span)),
         }
     }
 }
@@ -56,6 +59,14 @@ pub struct ConfigContext<'a> {
 }
 
 impl ConfigContext<'_> {
+    /// The key of a setting in this scope, without the name of a primary.
+    pub(super) fn key(&self, name: &str) -> SettingKey {
+        match self.scope {
+            ConfigScope::Sentinel(..) => SettingKey::sentinel(self.target, name, None),
+            ConfigScope::Server | ConfigScope::Memcached => SettingKey::setting(self.target, name),
+        }
+    }
+
     /// False for the configuration of an existing server, whose messages must not mention keys of a spec.
     pub(super) fn uses_spec_syntax(&self) -> bool {
         self.sources.syntax(Some(self.version_span)) == Syntax::Spec
@@ -145,18 +156,31 @@ impl MergedConfig {
         self.misread_options.extend(parsed.misread_span.map(|span| (name.clone(), span)));
 
         // A memcached flag set to `false` is left off the command line.
-        if parsed.value == SettingValue::Lines(Vec::new()) {
+        if parsed.words.as_ref().is_some_and(Vec::is_empty) {
             return;
         }
+        let key = raw.context.key(&name);
+        let origin = level.origin(raw.name.span);
+        let setting = match parsed.words {
+            Some(words) => Setting::from_words(&key, raw.context.target, words, origin),
+            None => Setting::new(&key, raw.context.target, parsed.value, origin),
+        };
         self.settings.set(Setting {
             name,
             directive: resolved.directive(),
-            value: parsed.value,
-            origin: level.origin(raw.name.span),
             value_span: Some(raw.span),
-            line_spans: raw.line_spans.to_vec(),
+            line_spans: raw.line_spans.into(),
             overridden,
+            ..setting
         });
+    }
+
+    /// The settings that rules must not draw conclusions from.
+    pub fn doubts(&self) -> Doubts {
+        let mut doubts = Doubts::default();
+        doubts.add_each(self.invalid_settings.iter().cloned(), Doubt::Invalid);
+        doubts.add_each(self.misread_options.keys().cloned(), Doubt::Misread);
+        doubts
     }
 
     pub fn requirepass(&self) -> Option<Spanned<SecretRef>> {

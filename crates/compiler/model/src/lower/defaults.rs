@@ -13,7 +13,7 @@ use super::unreadable::raw_record;
 use crate::spec::{
     DeploymentSpec, HostEntry, HostSpec, LOCALHOST, Layers, Name, Platform, Spec, TopologyKind, sanitize_name,
 };
-use crate::topology::{Model, is_loopback};
+use crate::{Model, is_loopback};
 
 /// What a default assumes about where servers run. Each has the name of a deployment or host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,8 +2,8 @@
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, builtin};
 
+use crate::Host;
 use crate::spec::{Platform, Spec};
-use crate::topology::Host;
 
 /// The length limits of DNS names (RFC 1035).
 const MAX_LABEL_BYTES: usize = 63;

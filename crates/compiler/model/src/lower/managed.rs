@@ -7,7 +7,8 @@
 //! directive under the same name, sometimes one that only the service has. A *property* is a choice outside the
 //! parameters, such as the node type or the persistence mode. [`lower`] is the entry point.
 
-use std::sync::Arc;
+use crate::{SettingKey, Settings};
+use cachewright_servers::catalog::directives;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, closest_match, quoted_list};
 use cachewright_servers::catalog::managed::{
@@ -26,10 +27,7 @@ use crate::managed::{
 };
 use crate::spec::Survives;
 use crate::spec::raw::RawValue;
-use crate::{
-    Deployment, Derivation, EffectiveConfig, Origin, ReadConfig, ServerConfig, Setting, SettingValue,
-    ValueOrigin,
-};
+use crate::{ConfigValue, Deployment, Derivation, Origin, ServerConfig, Setting};
 
 /// The name in messages for the output buffer limits of replicas, for which no service has a parameter.
 const REPLICA_OUTPUT_LIMITS: &str = "client-output-buffer-limit replica";
@@ -116,9 +114,7 @@ pub(super) fn declared_parameters(
 ) -> Vec<WrittenParameter> {
     // Other platforms ignore `managed.parameters`, so that one spec can serve all of them.
     let declared = match &deployment.spec.managed {
-        Some(managed) if deployment.platform().capabilities().has_own_parameters => {
-            managed.parameters.as_ref()
-        }
+        Some(managed) if deployment.platform.capabilities().has_own_parameters => managed.parameters.as_ref(),
         _ => None,
     };
     let mut parameters = Vec::new();
@@ -166,7 +162,7 @@ pub(super) fn lower(
     let Some(node) = deployment.nodes.first() else { return };
     let mut translation = Translation {
         deployment,
-        config: deployment.config_for(node),
+        config: &node.config,
         family,
         version,
         parameters: Vec::new(),
@@ -176,7 +172,7 @@ pub(super) fn lower(
     };
     translation.add_listed_parameters();
     translation.add_other_parameters(service_parameters);
-    let platform = deployment.platform();
+    let platform = deployment.platform;
     let persistence = platform.has(Property::Persistence).then(|| translation.persistence());
     if platform.has(Property::NodeType) {
         translation.size_by_node_type();
@@ -210,19 +206,25 @@ pub(super) fn lower(
     };
 
     diagnostics.extend(found.into_iter().map(|diagnostic| diagnostic.owned_by(&deployment.name)));
+    let mut shared = Settings::clone(&deployment.shared_settings);
     for setting in fixed {
-        Arc::make_mut(&mut deployment.shared_settings).set(setting);
+        shared.set(setting);
     }
+    deployment.share_settings(shared);
+    let version = deployment.target.versions.last;
+    let controlled = directives(deployment.target).iter().filter(|directive| managed.controls(directive));
+    let names = controlled.filter_map(|directive| Some(directive.at(version)?.name)).collect();
+    deployment.change_doubts(|doubts| doubts.limit_defaults_to(names));
     deployment.managed = Some(managed);
 }
 
 /// Reports a spec that has no node type, although its service needs one.
 pub(super) fn missing_node_type(deployment: &Deployment) -> Option<Diagnostic> {
     let managed = deployment.managed.as_ref()?;
-    if !deployment.platform().has(Property::NodeType) || deployment.node_type().is_some() {
+    if !deployment.platform.has(Property::NodeType) || deployment.node_type().is_some() {
         return None;
     }
-    let wanted = deployment.config_for(deployment.nodes.first()?).bytes(MAXMEMORY).unwrap_or(0);
+    let wanted = deployment.nodes.first()?.config.bytes(MAXMEMORY).unwrap_or(0);
     let sizes =
         NodeSizes { service: managed.service, parameters: &managed.parameters, values: &managed.values };
     let title = format!("`{}` needs a node type on {}", deployment.name.value, managed.service.title);
@@ -284,7 +286,7 @@ impl NodeSizes<'_> {
 /// Translates the settings of one deployment into parameters, and collects the results.
 struct Translation<'d> {
     deployment: &'d Deployment,
-    config: EffectiveConfig<'d>,
+    config: &'d ServerConfig,
     family: ParameterFamily,
     version: &'static ServiceVersion,
     /// The parameters that have a value so far.
@@ -315,21 +317,22 @@ impl Translation<'_> {
 
     /// Records a setting whose value the service determines.
     fn add_fixed_setting(&mut self, name: &str, value: Value, span: Span) {
-        let Some((directive, name)) = self.deployment.lookup_directive(name) else { return };
-        self.fixed.push(Setting {
-            name: name.to_owned(),
-            directive: Some(directive),
-            value: SettingValue::Value(value),
-            origin: Origin::Derived(Derivation::Platform, span),
-            value_span: None,
-            line_spans: Vec::new(),
-            overridden: Vec::new(),
-        });
+        if !self.config.supports(name) {
+            return;
+        }
+        let target = &self.deployment.target;
+        let origin = Origin::Derived(Derivation::Platform, span);
+        self.fixed.push(Setting::new(
+            &SettingKey::setting(target, name),
+            target,
+            ConfigValue::Known(value),
+            origin,
+        ));
     }
 
     /// Sets a parameter. `span` is where its value is written, or `None` for a default.
     fn add(&mut self, parameter: Parameter, value: Value, span: Option<Span>) {
-        let origin = span.map_or(ValueOrigin::Default, |span| ValueOrigin::Written(Some(span)));
+        let origin = span.map_or(Origin::Default, |span| Origin::Written(Some(span)));
         self.values.set_parameter(&parameter.name, value, origin);
         self.parameters.retain(|other| other.name != parameter.name);
         self.parameters.push(parameter);
@@ -387,8 +390,7 @@ impl Translation<'_> {
         let is_setting = self.directive(&parameter.name).is_some() && !matches!(value, Value::Text(_));
         let has_effect = in_cluster || !parameter.needs_cluster();
         let is_server_default = server_default == Some(&value) && !parameter.keeps_default;
-        if is_setting && has_effect && !is_server_default && !self.deployment.has_invalid(&[&parameter.name])
-        {
+        if is_setting && has_effect && !is_server_default && !self.deployment.is_unknown(&[&parameter.name]) {
             self.add_fixed_setting(&parameter.name, value.clone(), self.deployment.name.span);
         }
         Some(value)
@@ -401,8 +403,8 @@ impl Translation<'_> {
         let mut others = Vec::new();
         for setting in deployment.shared_settings.list().filter(|setting| !self.is_translated(setting)) {
             let value = match &setting.value {
-                SettingValue::Value(value) => value.clone(),
-                other => Value::Text(other.to_string().into()),
+                ConfigValue::Known(value) => value.clone(),
+                _ => Value::Text(setting.spelling().into()),
             };
             let span = setting.origin.span().unwrap_or(deployment.name.span);
             let name = if setting.name == CLIENT_OUTPUT_BUFFER_LIMIT {
@@ -433,7 +435,7 @@ impl Translation<'_> {
     fn is_translated(&self, setting: &Setting) -> bool {
         let name = setting.name.as_str();
         let is_property = matches!(name, MAXMEMORY | REQUIREPASS)
-            || (self.deployment.platform().has(Property::Persistence) && is_database_property(name));
+            || (self.deployment.platform.has(Property::Persistence) && is_database_property(name));
         if is_property || matches!(setting.origin, Origin::Derived(..)) {
             return true;
         }
@@ -441,8 +443,8 @@ impl Translation<'_> {
         let mut listed = self.family.parameters.iter();
         match &setting.value {
             // `save = []` asks for no snapshots, so there is nothing to pass on.
-            SettingValue::Value(Value::Save(points)) => points.is_empty(),
-            SettingValue::Value(Value::OutputLimits(limits)) => {
+            ConfigValue::Known(Value::Save(points)) => points.is_empty(),
+            ConfigValue::Known(Value::OutputLimits(limits)) => {
                 // No service can set the limits of replicas. Parsing fills in their default if the spec leaves them
                 // out.
                 let defaults =

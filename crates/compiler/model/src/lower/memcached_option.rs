@@ -198,9 +198,6 @@ fn scalar_text(value: &SpecValue<'_>) -> Option<String> {
 /// Reports combinations of options that the oldest or the newest version of the target refuses to start with.
 pub fn report_conflicts(merged: &MergedConfig, context: ConfigContext<'_>, diagnostics: &mut Diagnostics) {
     // The name `config` marks the whole table as unknown, so any option could have any value.
-    if merged.invalid_settings.contains("config") {
-        return;
-    }
     report_negations(merged, context, diagnostics);
     let given: Vec<(&str, &str)> =
         merged.settings.arguments().map(|(name, value)| (name, value.unwrap_or_default())).collect();

@@ -32,6 +32,7 @@ mod sentinel_example;
 mod sentinel_setting;
 mod sentinels;
 mod service;
+mod set;
 mod setting;
 pub mod setting_parser;
 mod size;
@@ -52,11 +53,10 @@ use self::references::{ReferenceKind, References};
 pub(super) use self::resolve::{last_known_version, unverified_name};
 use self::unreadable::{has_unreadable_references, raw_record};
 use super::keyspace::Keyspace;
-use super::peers::Peers;
-use super::topology::{Host, HostId, Model, sentinels_dir};
 use crate::spec;
 use crate::spec::raw::RawTable;
 use crate::spec::{HostEntry, Layers, Spec};
+use crate::{Host, HostId, Model, sentinels_dir};
 
 /// Decodes merged layers, applies `change` to the result, and lowers it. `None` if there is no spec to lower.
 ///
@@ -138,8 +138,6 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     let integrations = spec.integrations.as_ref();
     Model {
         knowledge: crate::Knowledge::of_spec(),
-        runtime: None,
-        peers: Peers::default(),
         name: spec.name.as_ref().map_or_default(|name| name.value.0.clone()),
         namespace: platform::namespace(spec),
         hosts: lowering.hosts,

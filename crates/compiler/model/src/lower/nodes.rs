@@ -6,7 +6,7 @@ use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match, 
 
 use super::Lowering;
 use crate::spec::{DataDir, HostEntry, NameMap, NodeSpec, Platform, Port};
-use crate::topology::{Host, HostId, NodeId};
+use crate::{Host, HostId, NodeId};
 
 /// A node before its settings are known.
 #[derive(Debug, Clone)]

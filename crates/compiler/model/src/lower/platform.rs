@@ -9,11 +9,12 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 
 use super::redis::replication_login;
 use crate::placement::MAX_SHARDS;
+use crate::server::NO_ADDRESS_SUFFIX;
 use crate::spec::{
     ByteSize, ContainerSpec, DataDir, DeploymentSpec, HostEntry, HostSpec, NameMap, PinRole, PinSpec,
     Platform, Port, Replicas, Spec, TlsSpec, TopologyKind,
 };
-use crate::topology::{Host, NO_ADDRESS_SUFFIX, sentinels_dir};
+use crate::{Host, sentinels_dir};
 
 /// The volume of the official images.
 const VOLUME: &str = "/data";

@@ -89,6 +89,6 @@ mod tests {
         assert!(shared(0, 1, "timeout") && shared(0, 2, "timeout") && shared(0, 2, "hz"));
         assert!(!shared(0, 3, "timeout"), "another version has its own settings");
         assert_ne!(setting(0, "hz").value, setting(1, "hz").value);
-        assert_eq!(setting(1, "hz").overridden, [setting(0, "hz").origin]);
+        assert_eq!(*setting(1, "hz").overridden, [setting(0, "hz").origin]);
     }
 }

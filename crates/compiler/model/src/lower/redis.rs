@@ -4,13 +4,13 @@
 //! Settings are *explicit* if the spec writes them in a profile or a `config` table, and *derived* if they follow from
 //! hosts, topology, TLS or users. Other kinds of deployments reuse the helpers for logins and profiles.
 
+use crate::{Doubt, Doubts, Part, ServerConfig, ServerSet};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, quoted_list};
 use cachewright_servers::catalog::managed::ServiceVersion;
 use cachewright_servers::catalog::{Engine, Target, VersionRange};
-use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, APPENDONLY};
+use cachewright_servers::names::APPENDONLY;
 use cachewright_servers::value::Value;
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
@@ -19,14 +19,16 @@ use super::nodes::{BareNode, bare_nodes, declared_data_dir, report_no_hosts, rep
 use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
-use super::{Lowering, backup, certificate_login, derived, managed, modules, replica_of, sentinel_example};
-use crate::settings::{SettingValue, Settings};
+use super::{
+    Lowering, backup, certificate_login, derived, managed, modules, replica_of, sentinel_example, set,
+};
 use crate::spec::{
     ConfigTable, CredentialsSpec, DeploymentSpec, HostEntry, ObserverSpec, Platform, Replicas,
     ReplicationSpec, TopologyKind,
 };
-use crate::topology::{Deployment, Login, Monitor, Node, NodeKind, Tls, Topology};
 use crate::users::{UserInputs, users};
+use crate::{ConfigValue, Settings};
+use crate::{Deployment, Login, Monitor, Node, NodeKind, Tls, Topology};
 
 pub(super) const DEFAULT_PORT: u16 = NodeKind::Server.default_port();
 
@@ -140,7 +142,7 @@ fn deployment(
             is_watched: topology.value == TopologyKind::Sentinel,
             has_aof: has_aof(&explicit.settings) || persistence == Persistence::AppendOnlyFile,
             target: &target,
-            all_channels_by_default: pubsub_default_is_allchannels(&explicit.settings),
+            dialect: set::acl_dialect(&target, &explicit.settings),
             requirepass: explicit.requirepass().as_ref(),
             deployment: name,
             sources: lowering.sources,
@@ -158,34 +160,43 @@ fn deployment(
         explicit: &explicit,
         first_user_span: derived::first_user_span(&users),
         layout: &layout,
+        base: &ServerConfig::new(NodeKind::Server, target),
     };
     let shared = shared_settings(lowering, &node_context, replication.as_ref(), certificate_user.as_ref());
-    let mut invalid = explicit.invalid_settings.clone();
+    let mut doubts = explicit.doubts();
     let nodes =
-        layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut invalid)).collect();
-    invalid.extend(lowering.unreadable_keys(name, spec));
+        layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut doubts)).collect();
+    let mut unknown_parts = lowering.unreadable_parts(name, spec);
     if spec.replication.is_some() && replication.is_none() && certificate_user.is_none() {
-        invalid.insert("replication".to_owned());
+        unknown_parts.insert(Part::Replication);
+    }
+    if spec.tls.is_some() && tls.is_none() {
+        unknown_parts.insert(Part::Tls);
+    }
+    if lowering.settings_unreadable(name, spec) {
+        doubts.add_about_all(Doubt::Invalid);
     }
     check_node_names(lowering, name, spec, &layout);
 
-    let mut deployment = Deployment {
-        service: service(engine, name, spec.service.as_ref(), spec.install_dir.as_ref()),
+    let servers = ServerSet {
         topology: layout.topology,
-        shared_settings: Arc::new(shared.settings),
         nodes,
         all_nodes_resolved: layout.all_nodes_resolved,
-        spec_partially_parsed: lowering.has_unreadable_layer,
-        users,
-        replication,
+        users: users.into(),
         certificate_user,
+        tls,
+        unknown_parts,
+        ..ServerSet::new(NodeKind::Server, name.clone(), target, version.span)
+    };
+    let mut deployment = Deployment {
+        service: service(engine, name, spec.service.as_ref(), spec.install_dir.as_ref()),
+        spec_partially_parsed: lowering.has_unreadable_layer,
+        replication,
         observer,
         backup,
-        tls,
-        spec: Arc::new(spec.clone()),
-        invalid_settings: invalid,
-        ..Deployment::new(NodeKind::Server, name.clone(), target, version.span)
+        ..Deployment::new(servers, spec.clone())
     };
+    set::complete(&mut deployment, shared.settings, doubts);
     if let Some((service, version)) = platform.service().zip(offered) {
         let family = lowering.facts.family(service, &version.family);
         let parameters = managed::declared_parameters(&deployment, lowering.diagnostics);
@@ -236,8 +247,15 @@ pub(super) fn tls(spec: &DeploymentSpec, topology: Spanned<TopologyKind>, target
         has_plain_port: tls.has_plain_port(),
         replication: tls.replication.map_or(topology.value != TopologyKind::Standalone, |flag| flag.value),
         cluster_bus: topology.value == TopologyKind::Cluster && tls.cluster_bus.is_none_or(|flag| flag.value),
+        plain_replication_span: off_span(tls.replication),
+        plain_bus_span: off_span(tls.cluster_bus),
         span: tls.span,
     })
+}
+
+/// The span of a switch that is `false`.
+pub(super) fn off_span(flag: Option<Spanned<bool>>) -> Option<Span> {
+    flag.filter(|flag| !flag.value).map(|flag| flag.span)
 }
 
 /// Whether TLS directives under `config` are an error, because the topology needs a `tls` table and there is none.
@@ -253,18 +271,10 @@ fn needs_tls_table(
     has_no_table && topology.value != TopologyKind::Standalone && target.build.tls
 }
 
-/// Whether `acl-pubsub-default` is `allchannels`; `None` if it is not set.
-pub(super) fn pubsub_default_is_allchannels(settings: &Settings) -> Option<bool> {
-    match &settings.get(ACL_PUBSUB_DEFAULT)?.value {
-        SettingValue::Value(Value::Enum(word)) => Some(*word == "allchannels"),
-        _ => None,
-    }
-}
-
 pub(super) fn has_aof(settings: &Settings) -> bool {
     settings
         .get(APPENDONLY)
-        .is_some_and(|setting| matches!(setting.value, SettingValue::Value(Value::Bool(true))))
+        .is_some_and(|setting| matches!(setting.value, ConfigValue::Known(Value::Bool(true))))
 }
 
 /// The credentials that replicas authenticate with; `None` if they have no password.
@@ -499,14 +509,16 @@ struct NodeContext<'a> {
     /// The origin of the first ACL user.
     first_user_span: Option<Span>,
     layout: &'a NodeLayout,
+    /// The configuration of a node without any setting.
+    base: &'a ServerConfig,
 }
 
-/// Lowers one node, and adds the names of the invalid settings in its own `config` to `invalid`.
+/// Lowers one node, and adds the invalid settings in its own `config` to `doubts`.
 fn node(
     lowering: &mut Lowering<'_>,
     node_context: &NodeContext<'_>,
     bare: &BareNode,
-    invalid: &mut BTreeSet<String>,
+    doubts: &mut Doubts,
 ) -> Node {
     let NodeContext {
         spec,
@@ -518,6 +530,7 @@ fn node(
         explicit,
         first_user_span,
         layout,
+        base,
     } = *node_context;
     let bare_nodes = &layout.bare_nodes;
     let platform = spec.platform();
@@ -538,7 +551,7 @@ fn node(
         let diagnostic = derived::check_explicit_tls(&mut node_explicit, context);
         lowering.diagnostics.extend(diagnostic);
     }
-    invalid.extend(node_explicit.invalid_settings.iter().cloned());
+    doubts.include(&node_explicit.doubts());
 
     let host = &lowering.hosts[bare.host.0];
     let mut data_dir = declared_data_dir(bare, host, platform, &spec.nodes, spec.data_dir.as_ref());
@@ -592,13 +605,7 @@ fn node(
         ));
         derived::add(lowering, &mut merged, &layers, derived_settings, context);
     }
-    Node {
-        id: bare.id.clone(),
-        host: bare.host,
-        span: bare.span,
-        port: bare.port,
-        overrides: merged.settings,
-    }
+    set::new_node(bare, base, merged.settings)
 }
 
 #[cfg(test)]
@@ -616,8 +623,8 @@ mod tests {
     fn invalid_node_settings_are_recorded() {
         let compiled =
             lower_spec(&spec("[\"a\", \"b\"]", "nodes.b.config.hz = \"often\"\nconfig.save = \"x\"\n"), &[]);
-        let invalid = &compiled.model.unwrap().deployments[0].invalid_settings;
-        assert_eq!(invalid.iter().collect::<Vec<_>>(), ["hz", "save"]);
+        let doubts = &compiled.model.unwrap().deployments[0].doubts;
+        assert_eq!(doubts.iter().map(|(name, _)| name).collect::<Vec<_>>(), ["hz", "save"]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use super::Lowering;
 use super::redis::DEFAULT_PORT;
 use crate::peers::{Address, is_host};
 use crate::spec::{HostEntry, ReplicaOfSpec};
-use crate::topology::{Deployment, Host, Topology};
+use crate::{Deployment, Host, Topology};
 
 const RESTORE: &str = "stop the writers, and copy the keys with `cachewright restore --from`";
 
@@ -36,7 +36,7 @@ pub(super) fn lower(lowering: &mut Lowering<'_>, deployment: &Deployment) -> Opt
 
 fn check_topology(deployment: &Deployment, table: &Spanned<ReplicaOfSpec>) -> Option<Diagnostic> {
     let (subject, help) = match deployment.topology {
-        _ if deployment.platform().is_managed() => (deployment.platform().title(), RESTORE),
+        _ if deployment.platform.is_managed() => (deployment.platform.title(), RESTORE),
         Topology::Cluster { .. } => ("a cluster", RESTORE),
         Topology::Sentinel { .. } => (
             "a deployment with sentinels",
@@ -115,11 +115,11 @@ fn check_address(deployment: &Deployment, hosts: &[Host], address: &Spanned<Addr
     let is_own = deployment.nodes.iter().zip(&own_hosts).any(|(node, host)| {
         let dialed =
             if address.is_loopback() && !host.is_loopback() { &host.address.value } else { &address.host };
-        [deployment.first_port(node), deployment.replication_port(node)].iter().any(|port| {
+        [node.first_port(), deployment.replication_port(node)].iter().any(|port| {
             Address::new(&host.address, *port).canonical() == Address::new(dialed, address.port).canonical()
         })
     });
-    let shares_loopback = !deployment.platform().has_containers()
+    let shares_loopback = !deployment.platform.has_containers()
         && own_hosts
             .iter()
             .all(|host| host.is_loopback() || host.address.value == own_hosts[0].address.value);

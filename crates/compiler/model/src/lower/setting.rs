@@ -23,9 +23,9 @@ use cachewright_servers::value::{
 use super::config::{ConfigContext, ConfigScope};
 use super::resolve::{ResolvedName, unverified_name};
 use super::{memcached_option, sentinel_setting, user_line};
-use crate::settings::SettingValue;
 use crate::spec::raw::{RawNode, RawValue};
 use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret_error};
+use crate::{ConfigValue, words_as_values};
 
 /// The value of an entry, and whether it overrides a derived value: `{ override = … }`.
 fn unwrap_override(entry: &ConfigEntry) -> (&RawNode, bool) {
@@ -41,7 +41,9 @@ fn unwrap_override(entry: &ConfigEntry) -> (&RawNode, bool) {
 /// The parsed value of a setting, and what was noticed about it.
 #[derive(Debug)]
 pub struct ParsedEntry {
-    pub value: SettingValue,
+    pub value: ConfigValue,
+    /// See [`Setting::words`](crate::Setting::words). If set, [`Self::value`] is typed once the setting is added.
+    pub(super) words: Option<Vec<Vec<String>>>,
     /// Whether it was written as `{ override = … }`.
     pub(super) is_override: bool,
     /// The value was reported as probably unintended, so diagnostics that depend on it are suppressed.
@@ -51,8 +53,13 @@ pub struct ParsedEntry {
 }
 
 impl ParsedEntry {
-    pub fn new(value: SettingValue) -> Self {
-        ParsedEntry { value, is_override: false, is_suspect: false, misread_span: None }
+    pub fn new(value: ConfigValue) -> Self {
+        ParsedEntry { value, words: None, is_override: false, is_suspect: false, misread_span: None }
+    }
+
+    fn from_words(words: Vec<Vec<String>>) -> Self {
+        let value = ConfigValue::from_lines(words_as_values(&words));
+        ParsedEntry { words: Some(words), ..ParsedEntry::new(value) }
     }
 }
 
@@ -82,7 +89,7 @@ pub(super) fn parse_entry(
     let raw = RawSetting { span: node.span, ..*raw };
     if SecretRef::is_reference(node, resolved.is_secret()) {
         let secret = raw.parse_secret(node, resolved, diagnostics)?;
-        return Some(ParsedEntry { is_override, ..ParsedEntry::new(SettingValue::Secret(secret)) });
+        return Some(ParsedEntry { is_override, ..ParsedEntry::new(ConfigValue::from_reference(secret)) });
     }
     let written = raw.typed_value(node, diagnostics)?;
     // A spec must not contain a password. The empty string is allowed, because it means no password.
@@ -105,16 +112,12 @@ pub fn parse_value(
 ) -> Option<ParsedEntry> {
     let lines = match resolved {
         ResolvedName::Unchecked(_) => {
-            return Some(ParsedEntry::new(SettingValue::Lines(verbatim_args(written, raw.context))));
+            return Some(ParsedEntry::from_words(verbatim_args(written, raw.context)));
         }
         ResolvedName::MemcachedOption(option) => {
             let (lines, misread_span) = memcached_option::lines(raw, option, written, diagnostics)?;
             let is_suspect = raw.report_placeholder(diagnostics);
-            return Some(ParsedEntry {
-                is_suspect,
-                misread_span,
-                ..ParsedEntry::new(SettingValue::Lines(lines))
-            });
+            return Some(ParsedEntry { is_suspect, misread_span, ..ParsedEntry::from_words(lines) });
         }
         ResolvedName::Directive(directive, facts) => {
             if matches!(facts.kind, ValueKind::Text { .. }) {
@@ -136,17 +139,15 @@ pub fn parse_lines(
 ) -> Option<ParsedEntry> {
     let mut parsed = match resolved {
         ResolvedName::Directive(directive, facts) => {
-            let (value, is_suspect) =
-                DirectiveParser { raw: *raw, directive, facts }.parse(lines, diagnostics)?;
-            ParsedEntry { is_suspect, ..ParsedEntry::new(value) }
+            DirectiveParser { raw: *raw, directive, facts }.parse(lines, diagnostics)?
         }
         ResolvedName::Sentinel(directive, facts) => {
             let (lines, misread_span) =
                 sentinel_setting::parse_lines(raw, directive, facts, lines, diagnostics)?;
-            ParsedEntry { misread_span, ..ParsedEntry::new(SettingValue::Lines(lines)) }
+            ParsedEntry { misread_span, ..ParsedEntry::from_words(lines) }
         }
         ResolvedName::Unchecked(_) | ResolvedName::MemcachedOption(_) => {
-            return Some(ParsedEntry::new(untyped(lines)));
+            return Some(untyped(lines));
         }
     };
     // Suppress follow-up diagnostics for a value that was probably not intended.
@@ -155,10 +156,10 @@ pub fn parse_lines(
 }
 
 /// Keeps the arguments of each line as text, without parsing them.
-fn untyped(lines: &[Vec<Vec<u8>>]) -> SettingValue {
+fn untyped(lines: &[Vec<Vec<u8>>]) -> ParsedEntry {
     let lines =
         lines.iter().map(|args| args.iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect());
-    SettingValue::Lines(lines.collect())
+    ParsedEntry::from_words(lines.collect())
 }
 
 /// The arguments of an unknown setting, passed through unchanged. A list becomes several arguments.
@@ -473,9 +474,9 @@ struct DirectiveParser<'a> {
 }
 
 impl DirectiveParser<'_> {
-    /// Validates each line, and combines the lines into the value that takes effect. Returns that value and
-    /// [`ParsedEntry::is_suspect`], or `None` after reporting an invalid line.
-    fn parse(&self, lines: &[Vec<Vec<u8>>], diagnostics: &mut Diagnostics) -> Option<(SettingValue, bool)> {
+    /// Validates each line, and combines the lines into the value that takes effect. Returns `None`
+    /// after reporting an invalid line.
+    fn parse(&self, lines: &[Vec<Vec<u8>>], diagnostics: &mut Diagnostics) -> Option<ParsedEntry> {
         let RawSetting { name, span, context, .. } = self.raw;
         let version = context.target.versions.last;
 
@@ -488,7 +489,7 @@ impl DirectiveParser<'_> {
         if context.target.is_newer_than_catalog() && has_unknown_enum_value {
             let value = Spanned::new(format!("{} {}", name.value, self.raw.source_text()), span);
             diagnostics.push(unverified_name("value", &value, context.target).owned_by(context.owner));
-            return Some((untyped(lines), true));
+            return Some(ParsedEntry { is_suspect: true, ..untyped(lines) });
         }
 
         let mut rejected = false;
@@ -522,13 +523,13 @@ impl DirectiveParser<'_> {
         // if they are misread.
         let is_suspect = is_misread && !used_by_file_rules(self.directive.name);
         let value = match (combined.values.len(), self.facts.repeat) {
-            (0, _) if lines.is_empty() => SettingValue::Values(Vec::new()),
+            (0, _) if lines.is_empty() => ConfigValue::Unset,
             // A line was rejected, which is reported above.
             (0, _) => return None,
-            (_, RepeatBehavior::Accumulate) => SettingValue::Values(combined.values),
-            _ => SettingValue::Value(combined.values.into_iter().next_back()?),
+            (_, RepeatBehavior::Accumulate) => ConfigValue::from_lines(combined.values),
+            _ => ConfigValue::Known(combined.values.into_iter().next_back()?),
         };
-        Some((value, is_suspect))
+        Some(ParsedEntry { is_suspect, ..ParsedEntry::new(value) })
     }
 
     /// Checks the ACL rules of `user` lines.

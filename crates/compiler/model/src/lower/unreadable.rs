@@ -6,7 +6,9 @@
 //! A *record* is a decoded table, such as a [`DeploymentSpec`]; a *raw* table is the same one before decoding. A
 //! *layer* is one of the files that are merged into the spec. If a whole layer is unreadable, any key may be in it.
 
+use crate::Part;
 use cachewright_diagnostic::{Spanned, closest_match};
+use std::collections::BTreeSet;
 
 use super::Lowering;
 use crate::spec::decode::intended_key;
@@ -63,28 +65,33 @@ impl Lowering<'_> {
         spec.replicas.is_none() && self.may_be_written(deployment, "replicas")
     }
 
-    /// The keys of a deployment that could not be read. Rules skip what depends on them, as for invalid settings.
-    pub(super) fn unreadable_keys(&self, deployment: &Spanned<String>, spec: &DeploymentSpec) -> Vec<String> {
-        let mut keys = Vec::new();
-        if self.survives_unreadable(deployment, spec) {
-            keys.push("survives".to_owned());
-        }
-        if spec.purpose.is_none() && self.may_be_written(deployment, "purpose") {
-            keys.push("purpose".to_owned());
-        }
-        if self.replicas_unreadable(deployment, spec) {
-            keys.push("replicas".to_owned());
-        }
-        keys.extend(self.unreadable_auth_key(deployment, spec).map(str::to_owned));
-        keys
-    }
-
-    /// The first key that affects authentication and could not be read.
-    fn unreadable_auth_key(
+    /// The parts of a deployment whose keys could not be read. Rules skip what depends on them.
+    pub(super) fn unreadable_parts(
         &self,
         deployment: &Spanned<String>,
         spec: &DeploymentSpec,
-    ) -> Option<&'static str> {
+    ) -> BTreeSet<Part> {
+        let mut parts = BTreeSet::from_iter(self.unreadable_login(deployment, spec));
+        if self.survives_unreadable(deployment, spec) {
+            parts.insert(Part::Survives);
+        }
+        if spec.purpose.is_none() && self.may_be_written(deployment, "purpose") {
+            parts.insert(Part::Purpose);
+        }
+        if self.replicas_unreadable(deployment, spec) {
+            parts.insert(Part::Replicas);
+        }
+        parts
+    }
+
+    /// Whether the `config` or a profile of a deployment could not be read, which may have been meant to set anything.
+    pub(super) fn settings_unreadable(&self, deployment: &Spanned<String>, spec: &DeploymentSpec) -> bool {
+        (spec.config.is_none() && self.may_be_written(deployment, "config"))
+            || self.profiles_unreadable(deployment, spec)
+    }
+
+    /// The first key that affects authentication and could not be read.
+    fn unreadable_login(&self, deployment: &Spanned<String>, spec: &DeploymentSpec) -> Option<Part> {
         let replication_unreadable = match &spec.replication {
             Some(login) => login.password.is_none() && self.has_unreadable_replication(deployment, login),
             // A managed service replicates by itself, so the key was dropped on purpose.
@@ -92,15 +99,11 @@ impl Lowering<'_> {
             None => self.may_be_written(deployment, "replication"),
         };
         if replication_unreadable {
-            Some("replication")
+            Some(Part::Replication)
         } else if spec.observer.is_none() && self.may_be_written(deployment, "observer") {
-            Some("observer")
+            Some(Part::Observer)
         } else if self.users_unreadable(deployment, spec) {
-            Some("users")
-        } else if spec.config.is_none() && self.may_be_written(deployment, "config") {
-            Some("config")
-        } else if self.profiles_unreadable(deployment, spec) {
-            Some("profiles")
+            Some(Part::Users)
         } else {
             None
         }

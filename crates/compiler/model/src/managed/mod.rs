@@ -9,6 +9,7 @@ mod existing;
 mod parameter;
 mod property;
 
+use crate::users::Password;
 use cachewright_diagnostic::Spanned;
 use cachewright_servers::catalog::Directive;
 use cachewright_servers::catalog::managed::{ManagedService, Parameter, ServiceVersion};
@@ -22,7 +23,7 @@ pub(crate) use self::parameter::{
 pub(crate) use self::property::is_database_property;
 pub use self::property::{Persistence, Property, PropertyEntry, PropertyValue};
 use crate::spec::SecretRef;
-use crate::{Deployment, ReadConfig, ServerConfig, Setting, SettingKey, User};
+use crate::{Deployment, ServerConfig, Setting, SettingKey};
 
 const MEGABYTE: u128 = 1 << 20;
 const GIGABYTE: u128 = 1 << 30;
@@ -102,16 +103,16 @@ impl Deployment {
 
     /// `maxmemory` of all shards, in bytes.
     pub fn total_memory(&self) -> Option<u64> {
-        let bytes = self.config_for(self.nodes.first()?).bytes(MAXMEMORY)?;
+        let bytes = self.nodes.first()?.config.bytes(MAXMEMORY)?;
         Some(bytes.saturating_mul(self.primary_count() as u64))
     }
 
     /// `maxmemory` of all shards, rounded up to tenths of a gigabyte. `None` unless the size is chosen in such steps.
     pub fn dataset_tenths(&self) -> Option<u32> {
-        if self.is_essentials() || !self.platform().capabilities().has_size_steps {
+        if self.is_essentials() || !self.platform.capabilities().has_size_steps {
             return None;
         }
-        let bytes = self.config_for(self.nodes.first()?).bytes(MAXMEMORY)?;
+        let bytes = self.nodes.first()?.config.bytes(MAXMEMORY)?;
         let shards = self.primary_count() as u128;
         // A service reports the size of each shard rounded up to whole megabytes. Take one megabyte per shard off, so
         // that this rounding cannot push the total into the next tenth.
@@ -123,13 +124,7 @@ impl Deployment {
     /// The passwords of its users, or `requirepass` if it has no users.
     pub fn passwords(&self) -> impl Iterator<Item = &SecretRef> {
         let requirepass = if self.users.is_empty() { self.shared_settings.get(REQUIREPASS) } else { None };
-        let user_passwords =
-            self.users.iter().flat_map(|user| &user.passwords).map(|password| &password.value.secret);
+        let user_passwords = self.users.iter().flat_map(|user| &user.passwords).filter_map(Password::secret);
         user_passwords.chain(requirepass.and_then(Setting::secret))
-    }
-
-    pub fn can_log_in(&self, user: &User) -> bool {
-        let permissions = self.permissions(user);
-        permissions.enabled && (permissions.nopass || !user.passwords.is_empty())
     }
 }

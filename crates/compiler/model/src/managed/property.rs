@@ -7,8 +7,8 @@ use cachewright_servers::catalog::{Engine, VersionRange};
 use cachewright_servers::names::{APPENDFSYNC, APPENDONLY, MAXMEMORY, SAVE};
 use cachewright_servers::value::format_size_rounded;
 
+use crate::Deployment;
 use crate::spec::Survives;
-use crate::{Deployment, ReadConfig};
 
 /// What a managed cache has besides its parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize, strum::IntoStaticStr)]
@@ -154,7 +154,7 @@ impl Deployment {
     /// The value of a property. `None` if the service chooses it or does not have it, and for users, which are compared
     /// like those of any server.
     pub(crate) fn property(&self, property: Property) -> Option<PropertyEntry> {
-        if !self.platform().has(property) || property == Property::Users {
+        if !self.platform.has(property) || property == Property::Users {
             return None;
         }
         if self.managed.as_ref()?.unknown.contains(&property) {
@@ -201,7 +201,7 @@ fn known_value(deployment: &Deployment, property: Property) -> Option<(PropertyV
             (Switch(deployment.users.is_empty() && deployment.passwords().next().is_some()), None)
         }
         // If the spec has no port, the service assigns one, and there is nothing to compare.
-        Property::Port if deployment.platform().capabilities().assigns_port => {
+        Property::Port if deployment.platform.capabilities().assigns_port => {
             spec.port.map(|port| (Port(port.value.0), Some(port.span)))?
         }
         Property::Port => (Port(node.port), spec.port.map(|port| port.span)),
@@ -215,7 +215,7 @@ fn known_value(deployment: &Deployment, property: Property) -> Option<(PropertyV
         Property::Snapshots => (Days(managed.snapshot_days), spec.snapshot_days().map(|days| days.span)),
         Property::Persistence => (PropertyValue::Persistence(managed.persistence?), None),
         Property::Size => {
-            let maxmemory = deployment.config_for(node).bytes(MAXMEMORY).filter(|bytes| *bytes > 0);
+            let maxmemory = node.config.bytes(MAXMEMORY).filter(|bytes| *bytes > 0);
             let span = deployment.shared_settings.get(MAXMEMORY).and_then(|setting| setting.value_span);
             (deployment.dataset_tenths().map(Tenths).or(maxmemory.map(Bytes))?, span)
         }

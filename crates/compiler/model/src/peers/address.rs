@@ -4,8 +4,6 @@
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 
-use crate::is_loopback;
-
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Address {
     /// As it was written. Compare it with [`same_host`].
@@ -73,4 +71,8 @@ pub fn is_generated_from(service: &str, host: &str) -> bool {
     let unnumbered = host.trim_end_matches(|c: char| c.is_ascii_digit());
     host.ends_with(&format!("_{service}"))
         || ['-', '_'].iter().any(|dash| unnumbered.ends_with(&format!("{dash}{service}{dash}")))
+}
+
+pub fn is_loopback(host: &str) -> bool {
+    same_host(host, "localhost") || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }

@@ -16,7 +16,7 @@ use cachewright_servers::names::{BIND, CLUSTER_ENABLED, PORT, REPLICAOF, TLS_POR
 
 use super::{Network, Peer, Peers, ReplicaSet};
 use crate::{
-    Deployment, Host, HostId, Knowledge, Model, Monitor, Node, NodeId, ReadConfig, Topology, Unknown,
+    Doubts, Fleet, Host, HostId, Knowledge, Monitor, Node, NodeId, NodeKind, ServerSet, Topology, Unknown,
     UnknownScope,
 };
 
@@ -35,23 +35,32 @@ enum Orphan {
     Ignore,
 }
 
+/// Existing servers in their sets.
+#[derive(Debug)]
+pub struct Assembled {
+    hosts: Vec<Host>,
+    sets: Vec<ServerSet>,
+    peers: Peers,
+}
+
+impl Assembled {
+    /// The servers for the rules about several of them. Those about a single server run on it alone.
+    pub fn fleet(&self) -> Fleet<'_> {
+        let knowledge = Knowledge::of(&[Fact::Roles, Fact::Replicas, Fact::Links, Fact::Addresses]);
+        Fleet { peers: &self.peers, ..Fleet::new(knowledge, &self.hosts, &self.sets) }
+    }
+}
+
 impl Peers {
-    /// Builds one model with a deployment for each replica set. Other fields are copied from `base`, the model of any
-    /// one of the servers.
-    pub fn into_model(self, base: &Model) -> Model {
-        let mut assembler = Assembler {
-            peers: &self,
-            hosts: base.hosts.clone(),
-            placed: BTreeSet::new(),
-            sentinels: Vec::new(),
-        };
-        let mut deployments: Vec<_> = self.sets.iter().filter_map(|set| assembler.deployment(set)).collect();
+    /// Builds a [`ServerSet`] for the servers of each replica set, and one for its sentinels.
+    pub fn assemble(self) -> Assembled {
+        let mut assembler =
+            Assembler { peers: &self, hosts: Vec::new(), placed: BTreeSet::new(), sentinels: Vec::new() };
+        let mut sets: Vec<_> = self.sets.iter().filter_map(|set| assembler.servers(set)).collect();
         let Assembler { hosts, mut sentinels, .. } = assembler;
         sentinels.sort_by(|a, b| a.name.value.cmp(&b.name.value));
-        deployments.extend(sentinels);
-        // Rules about a single server run on its own model, which has its users and its runtime.
-        let knowledge = Knowledge::of(&[Fact::Roles, Fact::Replicas, Fact::Links, Fact::Addresses]);
-        Model { knowledge, runtime: None, hosts, deployments, peers: self, ..base.clone() }
+        sets.extend(sentinels);
+        Assembled { hosts, sets, peers: self }
     }
 
     /// Whether a node has its own name and declaration, such as a file or a service, and is not one of a list of hosts.
@@ -74,7 +83,7 @@ impl Peers {
         // Servers that only speak TLS all have `port 0`.
         let ports: BTreeSet<_> =
             servers.clone().map(|server| [PORT, TLS_PORT].map(|name| server.config().number(name))).collect();
-        peer.sentinel.is_none()
+        !peer.is_sentinel()
             && !set.replicas.is_empty()
             && ports.len() > set.replicas.len()
             && servers.filter_map(Peer::replicaof).all(|address| address.is_loopback())
@@ -119,7 +128,7 @@ impl Peers {
     /// which `is_wrong`, given their span, says that they are known mistakes.
     pub fn why_uncounted(&self, is_wrong: impl Fn(Span) -> bool) -> Vec<(&Peer, Unknown)> {
         let orphan = self.all.iter().find(|peer| {
-            peer.sentinel.is_none()
+            !peer.is_sentinel()
                 && peer
                     .replicaof()
                     .is_some_and(|address| self.resolve(peer, &address).is_none() && !is_wrong(address.span))
@@ -189,7 +198,7 @@ impl Peers {
 
     /// Whether `peer` may be a replica of one of `members`.
     fn may_replicate(&self, peer: &Peer, members: &[usize], orphans: Orphan) -> bool {
-        if peer.sentinel.is_some() {
+        if peer.is_sentinel() {
             return false;
         }
         if orphans == Orphan::MayBelong && peer.is_unknown(REPLICAOF) {
@@ -213,7 +222,7 @@ impl Peers {
         // Another sentinel may belong if it uses the same name for its primary, or if its `monitor` lines are unknown.
         let may_belong = |peer: &Peer| {
             let monitored = &peer.endpoint.monitored;
-            peer.sentinel.is_some()
+            peer.is_sentinel()
                 && ((orphans == Orphan::MayBelong && monitored.is_empty())
                     || monitored.contains_key(master_name))
         };
@@ -242,11 +251,10 @@ impl Peers {
     fn is_alone(&self, set: &ReplicaSet, index: usize, may_be_replica: impl Fn(&Peer) -> bool) -> bool {
         let peer = &self.all[index];
         // Sentinels make replicas of a workload's other pods at run time, and a cluster assigns them.
-        let may_get_replicas = (peer.endpoint.copies > 1
-            && self.all.iter().any(|other| other.sentinel.is_some()))
+        let may_get_replicas = (peer.endpoint.copies > 1 && self.all.iter().any(|other| other.is_sentinel()))
             || !peer.config().bool_equals(CLUSTER_ENABLED, false);
         let is_declared_container =
-            peer.runtime.as_ref().is_some_and(|runtime| runtime.is_container() && runtime.has_known_mounts());
+            peer.runtime().is_some_and(|runtime| runtime.is_container() && runtime.has_known_mounts());
         set.known_primary() == Some(index)
             && is_declared_container
             && peer.replicaof().is_none()
@@ -291,7 +299,7 @@ fn sentinel_indexes(set: &ReplicaSet) -> Vec<usize> {
     indexes
 }
 
-impl Model {
+impl Fleet<'_> {
     /// Whether the input shows which machine a node runs on. For a plain file, it does if the host is named after an IP
     /// address.
     pub fn is_host_known(&self, node: &Node) -> bool {
@@ -305,41 +313,42 @@ struct Assembler<'p> {
     hosts: Vec<Host>,
     /// The declarations that already have a node.
     placed: BTreeSet<Span>,
-    sentinels: Vec<Deployment>,
+    sentinels: Vec<ServerSet>,
 }
 
 impl Assembler<'_> {
     /// Builds the deployment of a set's servers, and adds its sentinels to `self.sentinels`. `None` if the set has
     /// neither a known primary nor a sentinel.
-    fn deployment(&mut self, set: &ReplicaSet) -> Option<Deployment> {
+    fn servers(&mut self, set: &ReplicaSet) -> Option<ServerSet> {
         let peers = self.peers;
         let members: Vec<usize> = set.servers().collect();
         // Sentinels can be counted even if their primary is not among the inputs.
         let first = &peers.all[representative(set)?];
-        let mut deployment = Deployment {
+        let mut servers = ServerSet {
+            kind: NodeKind::Server,
             name: first.name.clone(),
             shared_settings: Arc::default(),
             nodes: self.nodes(set, &members),
             all_nodes_resolved: peers.has_all_servers(set, Orphan::MayBelong),
-            invalid_settings: self.invalid_settings(&members),
-            ..first.deployment.clone()
+            doubts: self.doubts(&members),
+            ..first.set.clone()
         };
         let monitor = set.sentinels.first().and_then(|(index, name)| peers.all[*index].monitor(name));
         if first.config().bool_equals(CLUSTER_ENABLED, true) {
-            deployment.topology = Topology::Cluster { shards: Vec::new() };
+            servers.topology = Topology::Cluster { shards: Vec::new() };
         } else if let Some(monitor) = monitor {
-            let sentinel_set = self.add_sentinels(set)?;
-            deployment.topology =
+            let sentinel_set = self.add_sentinels(set);
+            servers.topology =
                 Topology::Sentinel { primary: 0, monitor: Monitor { sentinel_set, ..monitor.clone() } };
-            deployment.name.value.clone_from(&monitor.master_name);
+            servers.name.value.clone_from(&monitor.master_name);
         } else if members.len() > 1 {
-            deployment.topology = Topology::Replicated { primary: 0 };
+            servers.topology = Topology::Replicated { primary: 0 };
         }
-        Some(deployment)
+        Some(servers)
     }
 
     /// Adds a deployment for the sentinels of a set, and returns its name.
-    fn add_sentinels(&mut self, set: &ReplicaSet) -> Option<Spanned<String>> {
+    fn add_sentinels(&mut self, set: &ReplicaSet) -> Spanned<String> {
         let members = sentinel_indexes(set);
         let first = &self.peers.all[members[0]];
         let mut name = first.name.clone();
@@ -347,21 +356,25 @@ impl Assembler<'_> {
         if self.sentinels.iter().any(|other| other.name.value == name.value) {
             name.value = format!("{} ({})", name.value, self.sentinels.len());
         }
-        let mut sentinels = Deployment {
+        let mut sentinels = ServerSet {
             name: name.clone(),
             shared_settings: Arc::default(),
             nodes: self.nodes(set, &members),
-            invalid_settings: self.invalid_settings(&members),
-            ..first.sentinel.as_ref()?.sentinel_sets().next()?.clone()
+            doubts: self.doubts(&members),
+            ..first.set.clone()
         };
         // Rules only count the sentinels of a complete set.
         sentinels.all_nodes_resolved = self.peers.has_all_sentinels(set, Orphan::MayBelong);
         self.sentinels.push(sentinels);
-        Some(name)
+        name
     }
 
-    fn invalid_settings(&self, members: &[usize]) -> BTreeSet<String> {
-        members.iter().flat_map(|index| self.peers.all[*index].deployment.invalid_settings.clone()).collect()
+    fn doubts(&self, members: &[usize]) -> Arc<Doubts> {
+        let mut doubts = Doubts::default();
+        for index in members {
+            doubts.include(&self.peers.all[*index].config().doubts);
+        }
+        Arc::new(doubts)
     }
 
     /// One node for each copy of each member.
@@ -369,15 +382,12 @@ impl Assembler<'_> {
         let peers = self.peers;
         let mut nodes = Vec::new();
         for peer in members.iter().map(|index| &peers.all[*index]) {
-            let sentinel =
-                peer.sentinel.iter().flat_map(Model::sentinel_sets).find_map(|set| set.nodes.first());
             for _ in 0..peer.endpoint.copies.min(MAX_COPIES) {
                 nodes.push(Node {
                     id: NodeId(peer.name.value.clone()),
                     host: self.add_host(set, peer),
                     span: peer.name.span,
-                    port: sentinel.unwrap_or(peer.node()).port,
-                    overrides: (*peer.deployment.shared_settings).clone(),
+                    ..peer.node().clone()
                 });
             }
         }
@@ -399,19 +409,15 @@ impl Assembler<'_> {
             Network::Pod(span) if may_share_host => ("their pod", format!("{span:?} {bind}")),
             // With a replica count, Swarm may spread the services over several hosts.
             Network::DockerHost
-                if may_share_host && peer.runtime.iter().all(|runtime| runtime.replicas.is_none()) =>
+                if may_share_host && peer.runtime().iter().all(|runtime| runtime.replicas.is_none()) =>
             {
                 ("the host network", format!("host {bind}"))
             }
             // The number of hosts so far is a key that no other host has.
             _ => ("its host", self.hosts.len().to_string()),
         };
-        self.hosts.push(Host {
-            platform: crate::spec::Platform::default(),
-            name: Spanned::new(name.to_owned(), peer.name.span),
-            address: Spanned::new(address, peer.name.span),
-            ..self.hosts[0].clone()
-        });
+        let host = Host::unknown(Spanned::new(name.to_owned(), peer.name.span));
+        self.hosts.push(Host { address: Spanned::new(address, peer.name.span), ..host });
         HostId(self.hosts.len() - 1)
     }
 }

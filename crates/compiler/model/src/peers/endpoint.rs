@@ -20,7 +20,7 @@ use cachewright_servers::names::{
 
 use super::{Address, is_host, same_host};
 use crate::runtime::{NetworkMode, PortScope, PublishedPort, Runtime, ServiceAddress};
-use crate::{AnyNode, Model, NodeKind, Setting, SettingValue, is_loopback, is_wildcard};
+use crate::{Host, NodeKind, Server, is_loopback, is_wildcard};
 
 /// How containers reach the machine that runs them: the value in `extra_hosts`, the names of Docker and Podman, and the
 /// address of Docker's default bridge.
@@ -182,21 +182,17 @@ impl Endpoint {
     }
 
     /// A node of a spec. It has no primary here, because the spec only names the initial one.
-    pub fn from_node(model: &Model, node: &AnyNode<'_>) -> Self {
-        let mut endpoint = Endpoint::at(node.kind(), &model.host(node.host()).address, node.ports());
-        let globals = node.deployment.global_directives_for(node.node);
+    pub fn from_node(host: &Host, node: &Server<'_>) -> Self {
+        let mut endpoint = Endpoint::at(node.kind(), &host.address, node.ports());
         endpoint.add_announced(|name| {
             let setting = match node.kind() {
                 // Sentinels call them `announce-ip` and `announce-port`.
-                NodeKind::Sentinel => globals
-                    .iter()
-                    .copied()
-                    .find(|setting| name.strip_prefix("replica-") == Some(setting.name.as_str())),
+                NodeKind::Sentinel => node.config.sentinel_directive(name.strip_prefix("replica-")?),
                 NodeKind::Server | NodeKind::Memcached => node.setting(name),
             };
-            arguments(setting?).into_iter().next()
+            setting?.value.words().into_iter().next()
         });
-        let bind = node.setting(BIND).into_iter().flat_map(arguments);
+        let bind = node.setting(BIND).into_iter().flat_map(|bind| bind.value.words());
         // A leading dash marks an address as optional.
         endpoint.bind = bind.map(|address| address.trim_start_matches('-').to_owned()).collect();
         endpoint
@@ -548,15 +544,6 @@ impl Endpoint {
             && matches!(self.network, Network::Container(_))
             && !self.addresses.iter().any(|own| is_ip(own));
         self.has_machine_port(address.port) || (may_be_assigned && self.listens_on(address.port))
-    }
-}
-
-fn arguments(setting: &Setting) -> Vec<String> {
-    match &setting.value {
-        SettingValue::Value(value) => {
-            value.to_args().iter().map(|arg| String::from_utf8_lossy(arg).into_owned()).collect()
-        }
-        _ => setting.lines().concat(),
     }
 }
 

@@ -13,7 +13,8 @@ mod resolver;
 #[cfg(test)]
 mod tests;
 
-pub use self::address::{Address, is_generated_from, is_host, same_host};
+pub use self::address::{Address, is_generated_from, is_host, is_loopback, same_host};
+pub use self::assemble::Assembled;
 pub use self::endpoint::{ClusterKey, Endpoint, Network};
 pub use self::link::{Link, LinkEnd, LinkKind, PeerCredentials, PeerPassword, Route};
 pub use self::peer::Peer;

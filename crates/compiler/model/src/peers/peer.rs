@@ -10,7 +10,7 @@ use cachewright_servers::value::Value;
 use super::{Address, Endpoint, Network};
 use crate::runtime::Runtime;
 use crate::users::Users;
-use crate::{Deployment, EffectiveConfig, Knowledge, Model, Monitor, Node, ReadConfig, Topology};
+use crate::{Knowledge, Monitor, Node, Server, ServerConfig, ServerSet};
 
 /// A server or sentinel that was read from its own files, and not from a spec.
 #[derive(Debug, Clone)]
@@ -19,41 +19,54 @@ pub struct Peer {
     pub name: Spanned<String>,
     /// Its addresses. Has only the `replicaof` and `sentinel monitor` lines that are certainly in effect.
     pub endpoint: Endpoint,
-    pub runtime: Option<Runtime>,
-    /// Its settings and users, as a deployment with one node.
-    pub deployment: Deployment,
+    /// A set with only this server.
+    pub set: ServerSet,
     /// What its own input shows.
     pub knowledge: Knowledge,
-    /// For a sentinel: a model with one sentinel set, and a deployment for each primary.
-    pub sentinel: Option<Model>,
+    /// For a sentinel: how it monitors each primary.
+    pub monitors: Vec<Monitor>,
     pub sentinel_id: Option<Spanned<String>>,
-    /// `None` if a user could not be read, or if a password may be a placeholder.
-    pub users: Option<Users>,
+    /// False if a user could not be read, or if a password may be a placeholder.
+    pub has_known_users: bool,
     /// The SHA-256 of each password whose value is known, by its span.
     pub password_hashes: BTreeMap<Span, String>,
 }
 
 impl Peer {
     pub fn node(&self) -> &Node {
-        &self.deployment.nodes[0]
+        &self.set.nodes[0]
     }
 
-    pub fn config(&self) -> EffectiveConfig<'_> {
-        self.deployment.config_for(self.node())
+    pub fn server(&self) -> Server<'_> {
+        self.set.server(self.node())
+    }
+
+    pub fn config(&self) -> &ServerConfig {
+        &self.node().config
+    }
+
+    pub fn runtime(&self) -> Option<&Runtime> {
+        self.node().runtime.as_deref()
+    }
+
+    pub fn is_sentinel(&self) -> bool {
+        self.set.is_sentinel()
+    }
+
+    /// Its users, if they can be compared with those of another server.
+    pub fn users(&self) -> Option<&Users> {
+        self.has_known_users.then_some(&self.config().users)
     }
 
     /// Whether a setting is invalid or could not be read.
     pub fn is_unknown(&self, name: &str) -> bool {
-        let deployment = &self.deployment;
-        // Each peer is asked once for each other one, and most have no such setting.
-        !deployment.invalid_settings.is_empty()
-            && deployment
-                .has_invalid(&[deployment.lookup_directive(name).map_or(name, |(_, canonical)| canonical)])
+        self.config().is_unknown(&[name])
     }
 
-    /// Whether an operator or chart creates it. Those connect their servers in ways that the input does not show.
+    /// Whether the input may not show how it connects to others: an operator or chart creates it, or its container was only
+    /// read in part.
     pub fn is_managed(&self) -> bool {
-        self.runtime.as_ref().is_some_and(|runtime| runtime.is_managed)
+        self.runtime().is_some_and(|runtime| runtime.is_managed || runtime.is_partly_read)
     }
 
     pub fn replicaof(&self) -> Option<Spanned<Address>> {
@@ -62,9 +75,7 @@ impl Peer {
 
     /// How it monitors the primary with this name.
     pub fn monitor(&self, name: &str) -> Option<&Monitor> {
-        let deployment = self.sentinel.as_ref()?.deployment(name)?;
-        let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
-        Some(monitor)
+        self.monitors.iter().find(|monitor| monitor.master_name == name)
     }
 
     pub fn network(&self) -> Network {
@@ -101,6 +112,6 @@ impl Peer {
     /// Plain files do if they are numbered, or differ in their port or address.
     pub(super) fn runs_beside(&self, other: &Peer) -> bool {
         let differs = |name: &&str| self.config().value(name) != other.config().value(name);
-        self.runtime.is_some() || self.is_sibling_of(other) || [PORT, TLS_PORT, BIND].iter().any(differs)
+        self.runtime().is_some() || self.is_sibling_of(other) || [PORT, TLS_PORT, BIND].iter().any(differs)
     }
 }

@@ -42,8 +42,8 @@ pub use self::running::{RunningNode, shard_primaries};
 pub use self::shares::{ShardSlots, wanted_slots};
 pub(crate) use self::slots::InvalidSlots;
 use self::unpinned::place_unpinned;
-use super::topology::{HostId, Slots};
 use crate::spec::{NameMap, PinRole, PinSpec};
+use crate::{HostId, Slots};
 
 /// The highest port of a cluster node: its bus port is 10,000 higher (`CLUSTER_PORT_INCR`, cluster.h).
 const MAX_PORT: u16 = 55_535;

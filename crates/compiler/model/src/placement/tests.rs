@@ -14,7 +14,7 @@ use super::*;
 use crate::placement::report::pins_table;
 use crate::spec::{HostSpec, Spec};
 use crate::testing::decode_spec;
-use crate::{Deployment, Host, Node, NodeId, NodeKind, Settings, Shard, ShardId, Topology};
+use crate::{Deployment, Host, Node, NodeId, NodeKind, Shard, ShardId, Topology};
 
 /// The hosts `h0`, `h1` and so on. `names`, `addresses` and `zones` are indexed by host.
 #[derive(Debug, Clone)]
@@ -503,12 +503,16 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
             swap: None,
         },
     });
+    let build =
+        Build { tls: false, defrag: false, systemd: false, compression: false, modules: Modules::NONE };
+    let target = Target::new(Engine::Redis, VersionRange::minor(7, 2), build);
     let nodes = placement.nodes.iter().map(|node| Node {
         id: NodeId(node.name.clone()),
         host: node.host,
         span,
         port: node.port,
-        overrides: Settings::default(),
+        config: crate::ServerConfig::new(NodeKind::Server, target),
+        runtime: None,
     });
     let shards = placement.shards.iter().map(|shard| Shard {
         id: ShardId(shard.number),
@@ -517,16 +521,12 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
         slots: shard.slots.clone(),
         has_pinned_slots: shard.has_pinned_slots,
     });
-    let build =
-        Build { tls: false, defrag: false, systemd: false, compression: false, modules: Modules::NONE };
-    let target = Target::new(Engine::Redis, VersionRange::minor(7, 2), build);
-    let deployment = Deployment {
+    let set = crate::ServerSet {
         topology: Topology::Cluster { shards: shards.collect() },
         nodes: nodes.collect(),
-        spec: std::sync::Arc::new(record.value.clone()),
-        ..Deployment::new(NodeKind::Server, Spanned::new("c".to_owned(), span), target, span)
+        ..crate::ServerSet::new(NodeKind::Server, Spanned::new("c".to_owned(), span), target, span)
     };
-    (hosts.collect(), deployment)
+    (hosts.collect(), Deployment::new(set, record.value.clone()))
 }
 
 proptest! {

@@ -13,9 +13,9 @@ use cachewright_servers::value::{Value, option_value_to_stat, parse_size};
 use super::defaults::{DETAIL_ENABLED, is_shorthand};
 use super::key::Definition;
 use super::modules::{ModuleDifference, compare_modules};
-use super::{ConfigEntry, ConfigValue, Fallback, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
+use super::{ConfigValue, Fallback, Origin, ServerConfig, Setting, SettingKey, UnknownValue};
 use crate::users::{UserDifference, compare_users};
-use crate::{NodeKind, Property, PropertyEntry, PropertyValue, ReadConfig};
+use crate::{NodeKind, Property, PropertyEntry, PropertyValue};
 
 /// How two servers differ.
 #[derive(Debug, Clone)]
@@ -45,12 +45,12 @@ impl PropertyDifference<'_> {
 }
 
 /// A setting that is not known to have the same effect on both servers.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct SettingDifference {
     /// Under the name that the new server's engine uses.
     pub key: SettingKey,
-    pub old: ConfigEntry,
-    pub new: ConfigEntry,
+    pub old: Setting,
+    pub new: Setting,
     /// False if a value is not known, so that the two may be the same after all.
     pub is_certain: bool,
 }
@@ -60,8 +60,8 @@ pub struct SettingDifference {
 /// It collects the keys that could differ, which are mostly those that either server sets, and passes each to
 /// [`ServerConfig::difference`]. Modules, users and properties have their own comparisons.
 pub fn compare<'c>(old: &'c ServerConfig, new: &'c ServerConfig) -> Differences<'c> {
-    let mut keys: BTreeSet<SettingKey> = new.entries.keys().cloned().collect();
-    keys.extend(old.entries.keys().map(|key| key.translate(&old.target, &new.target)));
+    let mut keys: BTreeSet<SettingKey> = new.entries().map(|(key, _)| key).collect();
+    keys.extend(old.entries().map(|(key, _)| key.translate(&old.target, &new.target)));
     // Defaults can only differ between versions, and on memcached, where one option can change the default of another.
     if old.target != new.target || new.kind == NodeKind::Memcached {
         keys.extend(keys_with_defaults(old, new));
@@ -149,7 +149,7 @@ impl ServerConfig {
             // The catalog lacks the settings of most modules, whose names have a dot. A server still reports them, so
             // they are compared as text.
             (ConfigValue::Unknown(UnknownValue::NotUnderstood(printed)), ConfigValue::Known(wanted))
-                if before.origin == ValueOrigin::Reported && key.name().contains('.') =>
+                if before.origin == Origin::Reported && key.name().contains('.') =>
             {
                 Outcome::same_if(printed.iter().all(|printed| is_same_untyped(printed, wanted)))
             }
@@ -172,7 +172,7 @@ impl ServerConfig {
             (ConfigValue::Known(a), ConfigValue::Known(b)) => {
                 // Servers report some values with less detail than they have, and versions read the same text into
                 // different types. What they report is then all that can be compared.
-                let is_report = [&before, &after].iter().any(|entry| entry.origin == ValueOrigin::Reported);
+                let is_report = [&before, &after].iter().any(|entry| entry.origin == Origin::Reported);
                 if (is_report || self.target.release() != new.target.release())
                     && let Some(reported) = as_reported(a, &old_key, &self.target)
                 {
@@ -190,7 +190,7 @@ impl ServerConfig {
         };
 
         // Defaults that we do not know, and defaults that only one of two engines has, are no difference.
-        let are_defaults = before.origin == ValueOrigin::Default && after.origin == ValueOrigin::Default;
+        let are_defaults = before.origin == Origin::Default && after.origin == Origin::Default;
         let is_in_both = old_key.is_known(&self.target) == key.is_known(&new.target);
         if are_defaults && !(is_certain && is_in_both) {
             return None;

@@ -9,12 +9,14 @@ use cachewright_servers::names::{
     EXT_COMPACT_UNDER, EXT_DROP_UNDER, EXT_PATH, HASHPOWER, MAX_ITEM_SIZE, MEMORY_FILE, NO_LRU_MAINTAINER,
     NO_MODERN, PORT, PROTECTED_MODE, SLAB_CHUNK_MAX, TEMPORARY_TTL,
 };
-use cachewright_servers::value::{Defaults, Value, option_value, option_value_from_stat};
+use cachewright_servers::value::{Value, option_value, option_value_from_stat};
 
 use super::key::Definition;
-use super::{ConfigEntry, ConfigValue, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
-use crate::sizing::slabs::PAGE_BYTES;
-use crate::{NodeKind, ReadConfig};
+use super::{ConfigValue, Origin, ServerConfig, Setting, SettingKey, UnknownValue};
+use crate::NodeKind;
+
+/// The size of a slab page of memcached.
+pub(crate) const PAGE_BYTES: u64 = 1 << 20;
 
 /// A default that cannot be known from the configuration.
 const VARYING: ConfigValue = ConfigValue::Unknown(UnknownValue::VaryingDefault);
@@ -32,30 +34,28 @@ const STORAGE_DEPENDENT: [&str; 2] = [EXT_COMPACT_UNDER, EXT_DROP_UNDER];
 pub(super) const LRU_SEGMENTED: &str = "lru_segmented";
 pub(super) const DETAIL_ENABLED: &str = "detail_enabled";
 
-/// The default of a directive on a server or a sentinel. `None` if it has none, or if it differs between the versions.
-pub(crate) fn default_value(
-    kind: NodeKind,
-    defaults: &'static Defaults,
-    directive: &Directive,
-) -> Option<&'static Value> {
-    match (kind, directive.name) {
-        (NodeKind::Sentinel, PORT) => Some(&SENTINEL_PORT),
-        (NodeKind::Sentinel, PROTECTED_MODE) => Some(&SENTINEL_PROTECTED_MODE),
-        _ => defaults.get(directive),
-    }
-}
-
 impl ServerConfig {
+    /// The default of a directive. `None` if it has none, or if it differs between the versions.
+    pub(super) fn default_value(&self, directive: &Directive) -> Option<&'static Value> {
+        match (self.kind, directive.name) {
+            (NodeKind::Sentinel, PORT) => Some(&SENTINEL_PORT),
+            (NodeKind::Sentinel, PROTECTED_MODE) => Some(&SENTINEL_PROTECTED_MODE),
+            _ => self.defaults.get(directive),
+        }
+    }
+
     /// The entry for a setting that the configuration does not have. `definition` is the catalog's entry for `key`.
-    pub(super) fn default_entry(&self, key: &SettingKey, definition: Definition) -> ConfigEntry {
+    pub(super) fn default_entry(&self, key: &SettingKey, definition: Definition) -> Setting {
         let value = match definition {
             Definition::Directive(directive) => self.directive_default(key, directive),
             Definition::Sentinel(directive) => {
                 let default = directive.at(self.target.versions.last).and_then(|facts| facts.default);
-                self.typed(key, default.map(|text| Value::Text(text.into())).into_iter().collect())
+                key.typed(&self.target, default.map(|text| Value::Text(text.into())).into_iter().collect())
             }
             Definition::Option(option) => match self.set_by_other_option(option) {
-                Some(entry) => return entry,
+                Some((value, origin)) => {
+                    return Setting::new(key, &self.target, ConfigValue::Known(value), origin);
+                }
                 None => self.option_default(option),
             },
             Definition::NotInCatalog if self.kind == NodeKind::Memcached => match key.name() {
@@ -67,7 +67,7 @@ impl ServerConfig {
             },
             Definition::NotInCatalog => ConfigValue::Unset,
         };
-        ConfigEntry::new(value, ValueOrigin::Default)
+        Setting::new(key, &self.target, value, Origin::Default)
     }
 
     fn directive_default(&self, key: &SettingKey, directive: &Directive) -> ConfigValue {
@@ -77,9 +77,9 @@ impl ServerConfig {
         if lacks_feature && facts.without_feature == MissingFeatureBehavior::Unknown {
             return ConfigValue::Unsupported;
         }
-        match default_value(self.kind, Defaults::for_versions(self.target, self.target.versions), directive) {
+        match self.default_value(directive) {
             // `typed` turns the default of a password, the empty string, into `Unset`.
-            Some(value) if directive.secret => self.typed(key, vec![value.clone()]),
+            Some(value) if directive.secret => key.typed(&self.target, vec![value.clone()]),
             Some(value) => ConfigValue::Known(value.clone()),
             // Passwords and repeatable directives, such as `loadmodule`, are simply absent by default.
             None if directive.secret || facts.repeat == RepeatBehavior::Accumulate => ConfigValue::Unset,
@@ -88,15 +88,15 @@ impl ServerConfig {
     }
 
     fn has_option(&self, name: &str) -> bool {
-        self.entries.contains_key(&SettingKey::Setting(name.to_owned()))
+        self.settings.get(name).is_some()
     }
 
     /// The value that another option forces on this one, as `auth-file` does on `protocol`.
     fn forced_value(&self, name: &str) -> Option<&'static str> {
         let configured = self
-            .entries
-            .keys()
-            .filter_map(|key| memcached::option(key.name())?.at(self.target.versions.last));
+            .settings
+            .list()
+            .filter_map(|setting| memcached::option(&setting.name)?.at(self.target.versions.last));
         configured.flat_map(|facts| facts.forces).find(|(forced, _)| *forced == name).map(|(_, value)| *value)
     }
 
@@ -122,7 +122,7 @@ impl ServerConfig {
     }
 
     /// The value that another option gives this one: `no_lru_crawler` sets `lru_crawler` to off.
-    fn set_by_other_option(&self, option: &MemcachedOption) -> Option<ConfigEntry> {
+    fn set_by_other_option(&self, option: &MemcachedOption) -> Option<(Value, Origin)> {
         // With items larger than a page, memcached ignores `no_chunked_items` (`main` in memcached.c).
         if option.name == SLAB_CHUNK_MAX && self.number_as(MAX_ITEM_SIZE) > Some(PAGE_BYTES) {
             return None;
@@ -131,12 +131,12 @@ impl ServerConfig {
         let facts = option.at(version)?;
         // Options that set the same value share a row of `stats settings`.
         let row = facts.stat?.name;
-        self.entries.iter().find_map(|(key, entry)| {
-            let stat = memcached::option(key.name())?.at(version)?.stat.filter(|stat| stat.name == row)?;
+        self.settings.list().find_map(|entry| {
+            let stat = memcached::option(&entry.name)?.at(version)?.stat.filter(|stat| stat.name == row)?;
             // Such an option always puts the same text in the row. Read that text as a value of `option`.
             let StatFormat::Fixed(printed) = stat.format else { return None };
             let value = option_value(facts, &option_value_from_stat(facts, printed));
-            Some(ConfigEntry::new(ConfigValue::Known(value), entry.origin))
+            Some((value, entry.origin))
         })
     }
 }

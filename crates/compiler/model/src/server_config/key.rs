@@ -1,8 +1,12 @@
 //! The identity of a setting, whatever alias it was written with.
 
-use cachewright_servers::catalog::memcached::{self, MemcachedOption};
+use cachewright_servers::catalog::memcached::{self, MemcachedOption, StatFormat};
 use cachewright_servers::catalog::sentinel::{self, SentinelDirective};
-use cachewright_servers::catalog::{self, Directive, Engine, Target, secret_setting_names};
+use cachewright_servers::catalog::{self, Directive, Engine, Target, VersionRange, secret_setting_names};
+use cachewright_servers::value::{Defaults, Value, option_value, sentinel_value};
+
+use super::ConfigValue;
+use crate::Secret;
 
 /// Identifies a setting under all of its aliases, by its name in the newest version of an engine.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
@@ -84,6 +88,47 @@ impl SettingKey {
             SettingKey::Sentinel { name, .. } => sentinel::directive(target, name).map(Definition::Sentinel),
         };
         found.unwrap_or(Definition::NotInCatalog)
+    }
+
+    /// Normalizes the values of a setting's lines, so that they are the same whether they come from a spec, a file or a
+    /// server.
+    pub(super) fn typed(&self, target: &Target, mut lines: Vec<Value>) -> ConfigValue {
+        let version = target.versions.last;
+        if self.is_secret() {
+            let password = lines.pop().map_or_default(|value| value.to_args().concat());
+            if password.is_empty() {
+                return ConfigValue::Unset;
+            }
+            return ConfigValue::Secret { reference: None, value: Some(Secret(password)) };
+        }
+        match self.definition(target) {
+            Definition::Directive(directive) => {
+                // The classes of clients that no line names keep their limits.
+                if let Some(Value::OutputLimits(limits)) = lines.last_mut()
+                    && let Some(Value::OutputLimits(defaults)) =
+                        Defaults::for_versions(target, VersionRange::exactly(version)).get(directive)
+                {
+                    **limits = limits.or(**defaults);
+                }
+            }
+            Definition::Sentinel(directive) => {
+                if let Some(facts) = directive.revisions_in(target.versions).last() {
+                    lines = lines.iter().map(|line| sentinel_value(facts, line.to_args())).collect();
+                }
+            }
+            Definition::Option(option) => {
+                if let Some(facts) = option.revisions_in(target.versions).last() {
+                    let mut texts: Vec<String> = lines.iter().map(Value::to_string).collect();
+                    // `-l a -l b` is the same as `-l a,b`.
+                    if !texts.is_empty() && facts.stat.is_some_and(|stat| stat.format == StatFormat::Joined) {
+                        texts = vec![texts.join(",")];
+                    }
+                    lines = texts.iter().map(|text| option_value(facts, text)).collect();
+                }
+            }
+            Definition::NotInCatalog => {}
+        }
+        ConfigValue::from_lines(lines)
     }
 
     /// The same setting in another engine: `masterauth` of Redis is `primaryauth` in Valkey.

@@ -8,17 +8,21 @@ use cachewright_servers::catalog::{Target, directive};
 use cachewright_servers::names::{CLIENT_OUTPUT_BUFFER_LIMIT, REQUIREPASS};
 use cachewright_servers::value::{Defaults, Value};
 
-use super::spec::{origin_of, resolve};
-use super::{ConfigEntry, ConfigValue, Fallback, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
+use super::spec::resolve;
+use super::{ConfigValue, Fallback, Origin, ServerConfig, Setting, SettingKey, UnknownValue};
 use crate::managed::{output_limit, parameter_directive, set_output_limit};
 use crate::users::Users;
-use crate::{AnyNode, NodeKind, Property, ReadConfig, SecretSource};
+use crate::{AnyNode, NodeKind, Property, SecretSource};
 
 /// The reason given for a part of an existing cache that is unknown.
 pub const NOT_REPORTED: &str = "the service does not report it, or a spec cannot express it";
 
-fn hidden_entry() -> ConfigEntry {
-    ConfigEntry::new(ConfigValue::Unknown(UnknownValue::Hidden), ValueOrigin::Reported)
+/// The origin of a parameter that a spec's setting becomes.
+fn origin_of(setting: &Setting) -> Origin {
+    match setting.origin {
+        derived @ Origin::Derived(..) => derived,
+        _ => Origin::Written(setting.place()),
+    }
 }
 
 impl ServerConfig {
@@ -29,7 +33,7 @@ impl ServerConfig {
         let mut config =
             ServerConfig { fallback: managed.values.fallback.clone(), ..ServerConfig::on_service(target) };
         for (key, entry) in managed.values.entries() {
-            config.insert(key.translate(&managed.values.target, &target), entry.clone());
+            config.insert(&key.translate(&managed.values.target, &target), entry.clone());
         }
         config.add_properties(node, secrets);
         let mut config = config.with_users_and_modules(node, secrets);
@@ -44,7 +48,7 @@ impl ServerConfig {
         } else if managed.unknown.contains(&Property::Password) && deployment.users.is_empty() {
             // The property already says that the only user is unknown.
             config.users = Users::default();
-            config.insert(SettingKey::setting(&target, REQUIREPASS), hidden_entry());
+            config.hide(&SettingKey::setting(&target, REQUIREPASS));
         }
         Some(config)
     }
@@ -56,27 +60,28 @@ impl ServerConfig {
 
     /// Adds the properties, the settings that they represent, and the password of the default user.
     fn add_properties(&mut self, node: &AnyNode<'_>, secrets: &dyn SecretSource) {
-        let declared = node.deployment.config_for(node.node);
+        let declared = node.config;
         for &property in node.platform().properties() {
             self.properties.extend(node.deployment.property(property).map(|entry| (property, entry)));
             for name in property.settings() {
                 let Some(value) = declared.value(name) else { continue };
-                let origin = node.setting(name).map_or(ValueOrigin::Default, origin_of);
-                self.set(SettingKey::setting(&self.target, name), vec![value.clone()], origin);
+                let origin = declared.setting(name).map_or(Origin::Default, origin_of);
+                self.set(&SettingKey::setting(&self.target, name), vec![value.clone()], origin);
             }
         }
         // With users, the service gets their passwords instead.
         let requirepass = if node.deployment.users.is_empty() { node.setting(REQUIREPASS) } else { None };
-        let entry = match requirepass.and_then(|setting| Some((setting.secret()?, origin_of(setting)))) {
-            Some((reference, origin)) => ConfigEntry::new(resolve(reference, secrets), origin),
-            None => ConfigEntry::new(ConfigValue::Unset, ValueOrigin::Default),
-        };
-        self.insert(SettingKey::setting(&self.target, REQUIREPASS), entry);
+        let (value, origin) =
+            match requirepass.and_then(|setting| Some((setting.secret()?, origin_of(setting)))) {
+                Some((reference, origin)) => (resolve(reference, secrets), origin),
+                None => (ConfigValue::Unset, Origin::Default),
+            };
+        self.set_value(&SettingKey::setting(&self.target, REQUIREPASS), value, origin);
     }
 
     /// `client-output-buffer-limit` with the parameters that are set so far. Its other numbers are the defaults of the
     /// server.
-    fn output_limits(&self) -> Option<&Value> {
+    fn parameter_limits(&self) -> Option<&Value> {
         match self.entry(&SettingKey::setting(&self.target, CLIENT_OUTPUT_BUFFER_LIMIT)) {
             Some(entry) => entry.value.known(),
             None => {
@@ -102,36 +107,40 @@ impl ServerConfig {
 
     /// Sets a parameter of the service. Those for single numbers of `client-output-buffer-limit` are merged into one
     /// setting.
-    pub(crate) fn set_parameter(&mut self, name: &str, value: Value, origin: ValueOrigin) {
+    pub(crate) fn set_parameter(&mut self, name: &str, value: Value, origin: Origin) {
         // `set_output_limit` returns `None` for an ordinary parameter, which is stored as it is.
-        let Some(limits) = self.output_limits().and_then(|limits| set_output_limit(limits, name, &value))
+        let Some(limits) = self.parameter_limits().and_then(|limits| set_output_limit(limits, name, &value))
         else {
-            return self
-                .insert(self.whole_parameter_key(name), ConfigEntry::new(ConfigValue::Known(value), origin));
+            return self.set_value(&self.whole_parameter_key(name), ConfigValue::Known(value), origin);
         };
         let key = self.parameter_key(name);
         // The merged setting keeps the origin of the first part that is written, rather than that of a later default.
         let written = self.entry(&key).map(|entry| entry.origin).filter(|origin| origin.is_configured());
-        self.insert(key, ConfigEntry::new(ConfigValue::Known(limits), written.unwrap_or(origin)));
+        self.set_value(&key, ConfigValue::Known(limits), written.unwrap_or(origin));
     }
 
     /// The value of a parameter, as [`Self::set_parameter`] has set it.
     pub(crate) fn parameter(&self, name: &str) -> Option<Value> {
         match self.entry(&self.whole_parameter_key(name)) {
             Some(entry) => entry.value.known().cloned(),
-            None => output_limit(self.output_limits()?, name),
+            None => output_limit(self.parameter_limits()?, name),
         }
     }
 
     /// Marks a parameter as unknown.
     pub(crate) fn hide_parameter(&mut self, name: &str) {
-        self.insert(self.parameter_key(name), hidden_entry());
+        self.hide(&self.parameter_key(name));
+    }
+
+    pub(crate) fn hide(&mut self, key: &SettingKey) {
+        self.set_value(key, ConfigValue::Unknown(UnknownValue::Hidden), Origin::Reported);
     }
 
     /// Marks every parameter that is not set as unknown, for a cache that may have more parameters than were read.
     pub(crate) fn hide_unset_parameters(&mut self) {
-        for entry in self.entries.values_mut().filter(|entry| !entry.origin.is_configured()) {
-            *entry = hidden_entry();
+        let unset = self.entries().filter(|(_, entry)| !entry.origin.is_configured());
+        for key in unset.map(|(key, _)| key).collect::<Vec<_>>() {
+            self.hide(&key);
         }
         self.fallback = Fallback::Hidden(NOT_REPORTED.to_owned());
     }

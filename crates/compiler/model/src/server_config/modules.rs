@@ -14,7 +14,7 @@ use cachewright_servers::names::{INCLUDE, LOADMODULE};
 use cachewright_servers::value::Value;
 
 use super::key::Definition;
-use super::{ConfigValue, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
+use super::{ConfigValue, Origin, ServerConfig, SettingKey, UnknownValue};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Module {
@@ -79,7 +79,7 @@ impl ServerConfig {
         self.running_modules = Some(names);
         if let Some(lines) = lines {
             let key = SettingKey::Setting(LOADMODULE.to_owned());
-            self.set(key, lines.into_iter().map(Value::Args).collect(), ValueOrigin::Reported);
+            self.set(&key, lines.into_iter().map(Value::Args).collect(), Origin::Reported);
         }
     }
 
@@ -124,6 +124,10 @@ impl ServerConfig {
         let Some(feature) = directive.at(self.target.versions.last).and_then(|facts| facts.needs) else {
             return false;
         };
+        let has_bundled = self.bundled_modules.as_ref().is_some_and(|modules| !modules.is_empty());
+        if !has_bundled && self.settings.get(LOADMODULE).is_none() {
+            return false;
+        }
         let mut modules = self.known_modules().into_iter().flatten();
         modules
             .any(|(name, module)| Feature::from_module_name(&name) == Some(feature) && module.line.len() > 1)
@@ -146,7 +150,7 @@ impl ServerConfig {
             let module = Module {
                 line,
                 is_bundled: false,
-                span: entry.origin.span(),
+                span: entry.place(),
                 is_confidential: entry.is_confidential,
             };
             modules.insert(name.to_owned(), module);

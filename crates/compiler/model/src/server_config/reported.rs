@@ -14,8 +14,8 @@ use cachewright_servers::value::{Value, option_value, option_value_from_stat, pa
 
 use super::defaults::{DETAIL_ENABLED, LRU_SEGMENTED, is_shorthand};
 use super::key::Definition;
-use super::{ConfigEntry, ConfigValue, Fallback, ServerConfig, SettingKey, UnknownValue, ValueOrigin};
-use crate::{NodeKind, Setting};
+use super::{ConfigValue, Fallback, Origin, ServerConfig, Setting, SettingKey, UnknownValue};
+use crate::NodeKind;
 
 const SENTINEL_LOGLEVEL_SINCE: Version = Version::new(7, 2, 0);
 
@@ -93,12 +93,12 @@ impl ServerConfig {
     }
 
     /// What a running server with this entry would show of it.
-    pub(super) fn reported_entry(&self, key: &SettingKey, mut entry: ConfigEntry) -> ConfigEntry {
+    pub(super) fn reported_entry(&self, key: &SettingKey, mut entry: Setting) -> Setting {
         // `INFO` and `SENTINEL MASTERS` show the effect of these two.
         if !is_reported(self.kind, &self.target, key) && ![LOADMODULE, MONITOR].contains(&key.name()) {
             entry.value = ConfigValue::Unknown(UnknownValue::NeverReported);
         }
-        ConfigEntry { origin: ValueOrigin::Reported, ..entry }
+        Setting { origin: Origin::Reported, ..entry }
     }
 
     /// Records that the server refused to report the settings that are missing.
@@ -110,13 +110,13 @@ impl ServerConfig {
     pub fn from_config_get(target: Target, rows: &BTreeMap<String, Vec<u8>>) -> Self {
         let mut config = ServerConfig::running(NodeKind::Server, target);
         for (name, printed) in rows {
-            config.set_printed(name, printed, ValueOrigin::Reported);
+            config.set_printed(name, printed, Origin::Reported);
         }
         config
     }
 
     /// Sets a directive to a value in the form that `CONFIG GET` prints.
-    pub(super) fn set_printed(&mut self, name: &str, printed: &[u8], origin: ValueOrigin) {
+    pub(super) fn set_printed(&mut self, name: &str, printed: &[u8], origin: Origin) {
         let key = SettingKey::setting(&self.target, name);
         let value = match key.definition(&self.target) {
             Definition::Directive(directive) => {
@@ -133,10 +133,10 @@ impl ServerConfig {
             _ => None,
         };
         match value {
-            Some(value) => self.set(key, vec![value], origin),
+            Some(value) => self.set(&key, vec![value], origin),
             None => {
                 let words = UnknownValue::NotUnderstood(vec![Value::Args(vec![printed.to_vec()])]);
-                self.insert(key, ConfigEntry::new(ConfigValue::Unknown(words), origin));
+                self.set_value(&key, ConfigValue::Unknown(words), origin);
             }
         }
     }
@@ -151,10 +151,10 @@ impl ServerConfig {
         for (name, printed) in rows {
             // `loglevel` is a redis.conf directive. All other rows are `sentinel …` directives.
             if name == LOGLEVEL {
-                config.set_printed(name, printed, ValueOrigin::Reported);
+                config.set_printed(name, printed, Origin::Reported);
             } else {
                 let key = SettingKey::sentinel(&target, name, None);
-                config.set(key, vec![Value::Text(printed.clone())], ValueOrigin::Reported);
+                config.set(&key, vec![Value::Text(printed.clone())], Origin::Reported);
             }
         }
         for fields in primaries {
@@ -176,7 +176,7 @@ impl ServerConfig {
             let args: Option<Vec<Vec<u8>>> =
                 names.iter().map(|name| Some(fields.get(*name)?.clone().into_bytes())).collect();
             let key = SettingKey::sentinel(&self.target, directive.name, Some(primary));
-            self.set(key, args.map(Value::Args).into_iter().collect(), ValueOrigin::Reported);
+            self.set(&key, args.map(Value::Args).into_iter().collect(), Origin::Reported);
         }
     }
 
@@ -215,6 +215,6 @@ impl ServerConfig {
     }
 
     fn insert_reported(&mut self, name: &str, value: ConfigValue) {
-        self.insert(SettingKey::Setting(name.to_owned()), ConfigEntry::new(value, ValueOrigin::Reported));
+        self.set_value(&SettingKey::Setting(name.to_owned()), value, Origin::Reported);
     }
 }

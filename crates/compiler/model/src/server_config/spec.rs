@@ -2,15 +2,13 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::Target;
-use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, AUTH_PASS, AUTH_USER, MONITOR, REPLICAOF, USER};
+use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MONITOR, REPLICAOF, USER};
 use cachewright_servers::value::Value;
 
-use super::{ConfigEntry, ConfigValue, Module, ServerConfig, SettingKey, ValueOrigin};
+use super::{ConfigValue, Module, Origin, ServerConfig, Setting, SettingKey};
 use crate::spec::SecretRef;
-use crate::users::{AclDialect, Users};
-use crate::{
-    AnyNode, Deployment, Derivation, Model, Node, NodeKind, Origin, ReadConfig, SecretSource, Setting,
-};
+use crate::users::Users;
+use crate::{AnyNode, Deployment, Derivation, Model, Node, NodeKind, SecretSource};
 
 impl ServerConfig {
     /// What a node has after a start with its rendered files, or on its managed service. `target` need not be the
@@ -22,13 +20,13 @@ impl ServerConfig {
             return cache;
         }
         let mut reader = NodeReader { config: ServerConfig::new(node.kind(), target), model, secrets };
-        for setting in deployment.settings(node.node) {
+        for setting in node.config.list() {
             let mut key = SettingKey::setting(&target, &setting.name);
             // The other engine may have the setting under another name.
             if !key.is_known(&target) {
                 key = key.translate(&deployment.target, &target);
             }
-            reader.add(key, setting);
+            reader.add(&key, setting);
         }
         // The directives that name other nodes follow from the topology, and are not among the settings.
         match node.kind() {
@@ -50,14 +48,8 @@ impl ServerConfig {
         } else if node.deployment.spec.may_have_any_module() {
             self.bundled_modules = None;
         }
-        self.users = Users::from_spec(node, self.acl_dialect(), secrets);
+        self.users = Users::from_spec(node, self.acl_dialect()).with_secrets(secrets);
         self
-    }
-
-    /// How this server reads ACL rules.
-    pub fn acl_dialect(&self) -> AclDialect {
-        let channels = self.value(ACL_PUBSUB_DEFAULT);
-        AclDialect::new(self.target.catalog, self.target.versions.last, channels.as_ref())
     }
 }
 
@@ -69,29 +61,24 @@ struct NodeReader<'a> {
 }
 
 impl NodeReader<'_> {
-    fn add(&mut self, key: SettingKey, setting: &Setting) {
-        let origin = origin_of(setting);
-        if let Some(reference) = setting.secret() {
-            return self.add_secret(key, reference, origin);
-        }
-        let lines = setting.value.values();
-        // An empty list renders no line, so the default applies.
-        if lines.is_empty() {
-            return;
-        }
-        self.config.set(key.clone(), lines, origin);
+    fn add(&mut self, key: &SettingKey, setting: &Setting) {
+        let value = match setting.secret() {
+            Some(reference) => resolve(reference, self.secrets),
+            // An empty list renders no line, so the default applies.
+            None if setting.value == ConfigValue::Unset => return,
+            None => setting.value.clone(),
+        };
         // These lines have the hashes of passwords.
-        if key.name() == USER {
-            self.config.mark_confidential(&key);
-        }
+        let is_confidential = key.name() == USER;
+        self.config.insert_normalized(key, Setting { value, is_confidential, ..setting.clone() });
     }
 
-    fn add_secret(&mut self, key: SettingKey, reference: &SecretRef, origin: ValueOrigin) {
-        self.config.insert(key, ConfigEntry::new(resolve(reference, self.secrets), origin));
+    fn add_secret(&mut self, key: &SettingKey, reference: &SecretRef, origin: Origin) {
+        self.config.set_value(key, resolve(reference, self.secrets), origin);
     }
 
-    fn add_from_topology(&mut self, key: SettingKey, args: &[String], span: Span) {
-        self.config.set(key, vec![words(args)], ValueOrigin::Derived(Derivation::Topology, span));
+    fn add_from_topology(&mut self, key: &SettingKey, args: &[String], span: Span) {
+        self.config.set(key, vec![words(args)], Origin::Derived(Derivation::Topology, span));
     }
 
     /// The host and port that replicas and sentinels connect to, as arguments of a directive.
@@ -103,7 +90,7 @@ impl NodeReader<'_> {
     fn add_primary(&mut self, deployment: &Deployment, node: &Node) {
         if let Some(primary) = deployment.initial_upstream(self.model, node) {
             let key = SettingKey::setting(&self.config.target, REPLICAOF);
-            self.add_from_topology(key, &[primary.host, primary.port.to_string()], node.span);
+            self.add_from_topology(&key, &[primary.host, primary.port.to_string()], node.span);
         }
     }
 
@@ -112,39 +99,32 @@ impl NodeReader<'_> {
     fn add_sentinel_directives(&mut self, set: &Deployment, node: &Node) {
         let model = self.model;
         let target = self.config.target;
-        for setting in set.global_directives_for(node) {
-            self.add(SettingKey::sentinel(&target, &setting.name, None), setting);
+        for setting in node.config.sentinel_directives() {
+            self.add(&SettingKey::sentinel(&target, &setting.name, None), setting);
         }
         for (deployment, primary, monitor) in model.monitored_deployments(set) {
             let key = |name: &str| SettingKey::sentinel(&target, name, Some(&monitor.master_name));
             if let Some(primary) = deployment.nodes.get(primary) {
                 let [host, port] = self.address(deployment, primary);
                 let args = [host, port, monitor.quorum.value.to_string()];
-                self.add_from_topology(key(MONITOR), &args, monitor.quorum.span);
+                self.add_from_topology(&key(MONITOR), &args, monitor.quorum.span);
             }
-            if let Some(login) = monitor.login(set) {
+            if let Some(login) = set.login_for(monitor) {
                 self.add_secret(
-                    key(AUTH_PASS),
+                    &key(AUTH_PASS),
                     &login.password.value,
-                    ValueOrigin::Written(Some(login.password.span)),
+                    Origin::Written(Some(login.password.span)),
                 );
                 if let Some(user) = &login.user {
                     let name = words(std::slice::from_ref(&user.value));
-                    self.config.set(key(AUTH_USER), vec![name], ValueOrigin::Written(Some(user.span)));
+                    self.config.set(&key(AUTH_USER), vec![name], Origin::Written(Some(user.span)));
                 }
             }
             // The settings of the deployment take precedence over the login of the sentinel set.
             for setting in monitor.settings.list() {
-                self.add(key(&setting.name), setting);
+                self.add(&key(&setting.name), setting);
             }
         }
-    }
-}
-
-pub(super) fn origin_of(setting: &Setting) -> ValueOrigin {
-    match setting.origin {
-        Origin::Derived(derivation, span) => ValueOrigin::Derived(derivation, span),
-        other => ValueOrigin::Written(setting.value_span.or(other.span())),
     }
 }
 

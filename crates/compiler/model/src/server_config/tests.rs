@@ -25,9 +25,9 @@ fn written(target: Target, lines: &[(&str, &str)]) -> ServerConfig {
         // These values are lists of words. All others are parsed as `CONFIG GET` prints them.
         if is_memcached || *name == "loadmodule" {
             let words = Value::Args(text.split_whitespace().map(Vec::from).collect());
-            config.set(SettingKey::setting(&target, name), vec![words], ValueOrigin::Written(None));
+            config.set(&SettingKey::setting(&target, name), vec![words], Origin::Written(None));
         } else {
-            config.set_printed(name, text.as_bytes(), ValueOrigin::Written(None));
+            config.set_printed(name, text.as_bytes(), Origin::Written(None));
         }
     }
     config
@@ -43,7 +43,7 @@ fn certain_differences(old: &ServerConfig, new: &ServerConfig) -> Vec<String> {
 fn a_sentinel_starts_without_protected_mode() {
     let unset = ServerConfig::new(NodeKind::Sentinel, target(Engine::Redis, "7.4.2"));
     let mut off = unset.clone();
-    off.set_printed("protected-mode", b"no", ValueOrigin::Written(None));
+    off.set_printed("protected-mode", b"no", Origin::Written(None));
     assert_eq!(certain_differences(&unset, &off), [""; 0]);
 }
 
@@ -59,7 +59,7 @@ fn rules_see_the_values_that_are_compared() {
     assert_eq!(crate::AnyNode::all(&model).count(), 3);
     for node in crate::AnyNode::all(&model) {
         let compared = ServerConfig::from_node(&model, &node, *node.target(), &crate::NoSecrets);
-        let seen_by_rules = node.config().unwrap();
+        let seen_by_rules = node.config;
         // Rules ask the topology for the role.
         for name in directives(node.target())
             .iter()
@@ -67,7 +67,7 @@ fn rules_see_the_values_that_are_compared() {
             .filter(|name| *name != "replicaof")
         {
             if let Some(value) = compared.value(name) {
-                assert_eq!(seen_by_rules.value(name), Some(&value), "{name} of {}", node.name());
+                assert_eq!(seen_by_rules.value(name), Some(value), "{name} of {}", node.name());
             }
         }
     }
@@ -86,7 +86,7 @@ fn every_reported_default_is_known() {
                 if !matches!(facts.shown, ConfigGetVisibility::Listed | ConfigGetVisibility::ByAlias) {
                     continue;
                 }
-                let printed = match config.setting(directive.name).value {
+                let printed = match config.in_effect(directive.name).value {
                     ConfigValue::Known(value) => Some(value.to_config_get(directive, version)),
                     ConfigValue::Unset => Some(Vec::new()),
                     _ => None,
@@ -221,6 +221,6 @@ fn debug_output_has_no_passwords() {
     let names = ["requirepass", "ldap.password", "logfile"];
     let rows = names.into_iter().map(|name| (name.to_owned(), b"hunter2".to_vec())).collect();
     let config = ServerConfig::from_config_get(target(Engine::Redis, "7.2.4"), &rows);
-    assert_eq!(config.setting("requirepass").value.password(), Some(b"hunter2".as_slice()));
+    assert_eq!(config.in_effect("requirepass").value.password(), Some(b"hunter2".as_slice()));
     assert!(!format!("{config:?}").contains("hunter2"));
 }

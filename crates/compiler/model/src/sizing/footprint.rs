@@ -8,6 +8,8 @@
 //! each use of memory by each server there. A *shard* is any set of servers with the same data, also outside a
 //! cluster.
 
+use crate::Doubt;
+use crate::ServerSet;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Span, Spanned};
@@ -20,7 +22,7 @@ use cachewright_servers::names::{
 use cachewright_servers::value::format_size_rounded;
 
 use crate::failover::{can_be_primary, replication_groups};
-use crate::{Deployment, Host, HostId, Model, Node, ReadConfig};
+use crate::{Deployment, Host, HostId, Model, Node};
 
 /// Resident memory of an empty server in addition to its used memory: 9 to 14 MB, measured on Redis 6.0.16 to 8.0.6
 /// and Valkey 8.0.1 to 9.1.2 with jemalloc.
@@ -282,7 +284,7 @@ fn add_sentinels<'m>(model: &'m Model, set: &'m Deployment, machines: &mut Footp
 
 fn add_memcached<'m>(model: &'m Model, deployment: &'m Deployment, machines: &mut FootprintsByAddress<'m>) {
     // The limit is unknown if it is invalid, or if a table that may set it could not be read.
-    if [MEMORY_LIMIT, "config", "profiles"].iter().any(|name| deployment.invalid_settings.contains(*name)) {
+    if deployment.doubts.about(MEMORY_LIMIT) >= Some(Doubt::Invalid) {
         return;
     }
     let owner = deployment.name.value.as_str();
@@ -300,8 +302,8 @@ fn add_memcached<'m>(model: &'m Model, deployment: &'m Deployment, machines: &mu
 
 /// The megabytes of a memcached's `memory-limit`, and where they are set.
 fn memory_limit(deployment: &Deployment, node: &Node) -> Option<(u64, Option<Span>)> {
-    if let Some(setting) = node.overrides.get(MEMORY_LIMIT) {
-        return Some((setting.first_arg()?.parse().ok()?, setting.origin.span()));
+    if let Some(setting) = node.config.setting(MEMORY_LIMIT) {
+        return Some((u64::try_from(setting.number()?).ok()?, setting.origin.span()));
     }
     let default_limit = option(MEMORY_LIMIT)?.at(deployment.target.versions.last)?.default?;
     Some((default_limit.parse().ok()?, None))
@@ -342,13 +344,13 @@ fn add_deployment<'m>(model: &'m Model, deployment: &'m Deployment, machines: &m
 pub fn backup_memory(deployment: &Deployment) -> Option<u64> {
     let mut largest = 0;
     for node in &deployment.nodes {
-        largest = deployment.config_for(node).bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?.max(largest);
+        largest = node.config.bytes(MAXMEMORY).filter(|bytes| *bytes > 0)?.max(largest);
     }
     Some(largest.saturating_add(largest / 4 + PROCESS_BYTES).max(MIN_BACKUP_BYTES))
 }
 
 /// The nodes of each data set: a primary and its replicas, or a single server.
-pub fn shards(deployment: &Deployment) -> Vec<Vec<&Node>> {
+pub fn shards(deployment: &ServerSet) -> Vec<Vec<&Node>> {
     let groups = replication_groups(deployment);
     if groups.is_empty() {
         return deployment.nodes.iter().map(|node| vec![node]).collect();
@@ -396,9 +398,7 @@ impl<'m> Estimator<'m> {
     /// and stores whatever its primary sends.
     fn dataset_limit(&self, shard: &[&'m Node], node: &'m Node) -> Option<(u64, Option<Span>)> {
         let configured = self.maxmemory(node)?;
-        if shard.len() == 1
-            || self.deployment.config_for(node).boolean(REPLICA_IGNORE_MAXMEMORY) != Some(true)
-        {
+        if shard.len() == 1 || node.config.boolean(REPLICA_IGNORE_MAXMEMORY) != Some(true) {
             return Some(configured);
         }
 
@@ -411,7 +411,7 @@ impl<'m> Estimator<'m> {
 
     /// A node's own `maxmemory` in bytes, and where it is set.
     fn maxmemory(&self, node: &'m Node) -> Option<(u64, Option<Span>)> {
-        let config = self.deployment.config_for(node);
+        let config = &node.config;
         Some((config.bytes(MAXMEMORY)?, config.span(MAXMEMORY)))
     }
 
@@ -428,8 +428,7 @@ impl<'m> Estimator<'m> {
         footprint.add(owner, MemoryUse::Maxmemory, dataset_bytes, span);
         footprint.add(owner, MemoryUse::Process, PROCESS_BYTES, None);
         footprint.add(owner, MemoryUse::Allocator, dataset_bytes / ALLOCATOR_OVERHEAD_DIVISOR, None);
-        let uses_swapdb = is_replicated
-            && self.deployment.config_for(node).enum_value(REPL_DISKLESS_LOAD) == Some("swapdb");
+        let uses_swapdb = is_replicated && node.config.enum_value(REPL_DISKLESS_LOAD) == Some("swapdb");
         // A replica does not save while it loads, so only the larger of the two peaks counts.
         if uses_swapdb {
             footprint.add(owner, MemoryUse::SwapdbOldDataset, dataset_bytes, None);
@@ -439,12 +438,9 @@ impl<'m> Estimator<'m> {
 
         // The replica buffers new writes while it loads. Without a limit of its own, that buffer has the limit of a
         // replica's output buffer.
-        if is_replicated && uses_dual_channel_sync(self.deployment, node) {
-            let configured = self
-                .deployment
-                .config_for(node)
-                .bytes(REPLICA_FULL_SYNC_BUFFER_LIMIT)
-                .filter(|configured| *configured > 0);
+        if is_replicated && uses_dual_channel_sync(node) {
+            let configured =
+                node.config.bytes(REPLICA_FULL_SYNC_BUFFER_LIMIT).filter(|configured| *configured > 0);
             footprint.add(
                 owner,
                 MemoryUse::SyncBuffer,
@@ -453,7 +449,7 @@ impl<'m> Estimator<'m> {
             );
         }
 
-        let aof_enabled = self.deployment.config_for(node).boolean(APPENDONLY) == Some(true);
+        let aof_enabled = node.config.boolean(APPENDONLY) == Some(true);
         // Redis 7.0 both shared the replication buffer and removed the AOF rewrite buffer.
         let has_rewrite_buffer = aof_enabled && !self.has_shared_replication_buffer();
         if has_rewrite_buffer && let Some(rate) = self.write_rate {
@@ -469,13 +465,13 @@ impl<'m> Estimator<'m> {
         dataset_bytes: u64,
         replicas: usize,
     ) {
-        let uses_swapdb = self.deployment.config_for(node).enum_value(REPL_DISKLESS_LOAD) == Some("swapdb");
+        let uses_swapdb = node.config.enum_value(REPL_DISKLESS_LOAD) == Some("swapdb");
         // A full sync forks too, unless `add_server` has already counted a fork or a second data set.
         if !self.forks_to_persist(node) && !uses_swapdb {
             self.add_copy_on_write(footprint, dataset_bytes);
         }
         let Some(hard) = self.replica_output_hard_limit(node) else { return };
-        let Some(backlog) = self.deployment.config_for(node).bytes(REPL_BACKLOG_SIZE) else { return };
+        let Some(backlog) = node.config.bytes(REPL_BACKLOG_SIZE) else { return };
         // At worst, replicas lag until their output buffer reaches its hard limit.
         let buffers = match (hard, self.has_shared_replication_buffer()) {
             // Without a limit, the amount is unknown.
@@ -501,21 +497,21 @@ impl<'m> Estimator<'m> {
 
     /// Whether the server forks without a replica: to save, to rewrite its append-only file, or for a backup.
     fn forks_to_persist(&self, node: &'m Node) -> bool {
-        let config = self.deployment.config_for(node);
+        let config = &node.config;
         config.saves_snapshots() == Some(true)
             || config.bool_equals(APPENDONLY, true)
             || self.deployment.backup.is_some()
     }
 
     fn replica_output_hard_limit(&self, node: &'m Node) -> Option<u64> {
-        Some(self.deployment.config_for(node).output_limits()?.replica?.hard)
+        Some(node.config.output_limits()?.replica?.hard)
     }
 }
 
 /// Whether snapshots use a separate connection, while replicas buffer new writes themselves.
-pub fn uses_dual_channel_sync<'m>(servers: &'m Deployment, node: &'m Node) -> bool {
+pub fn uses_dual_channel_sync(node: &Node) -> bool {
     let names = [REPL_RDB_CHANNEL, DUAL_CHANNEL_REPLICATION_ENABLED];
-    names.into_iter().any(|name| servers.config_for(node).boolean(name) == Some(true))
+    names.into_iter().any(|name| node.config.boolean(name) == Some(true))
 }
 
 /// How many bytes are written while a data set is saved.

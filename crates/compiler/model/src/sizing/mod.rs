@@ -43,7 +43,7 @@ pub use self::savings::savings;
 use self::slabs::Slabs;
 use self::table::Table;
 use crate::spec::Allocator;
-use crate::{Deployment, Keyspace, Model, ReadConfig, Topology};
+use crate::{Deployment, Keyspace, Model, Topology};
 
 /// The hash slots of a cluster.
 const SLOTS: f64 = 16_384.0;
@@ -179,11 +179,11 @@ fn stores(model: &Model, deployment: &Deployment) -> Option<[Store; 2]> {
     if !has_keyspaces || !deployment.all_nodes_resolved {
         return None;
     }
-    let config = deployment.config_for(deployment.nodes.first()?);
+    let config = &deployment.nodes.first()?.config;
     let allocators = match deployment.spec.build.as_ref().and_then(|build| build.allocator) {
         Some(allocator) => [allocator.value; 2],
         // Hosts may run a distribution's package, which uses the system's jemalloc. The official images do not.
-        None if deployment.platform().has_hosts() => [Allocator::Jemalloc, Allocator::SystemJemalloc],
+        None if deployment.platform.has_hosts() => [Allocator::Jemalloc, Allocator::SystemJemalloc],
         None => [Allocator::Jemalloc; 2],
     };
     Some(allocators.map(|allocator| Store::new(config, allocator)))
@@ -243,7 +243,7 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
 
     let has_replicas = deployment.nodes.len() > deployment.primary_count();
     let backlog = if has_replicas {
-        deployment.configs().filter_map(|config| config.bytes(REPL_BACKLOG_SIZE)).max().unwrap_or(0)
+        deployment.servers().filter_map(|server| server.config.bytes(REPL_BACKLOG_SIZE)).max().unwrap_or(0)
     } else {
         0
     };
@@ -255,8 +255,8 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
     Some(Sizing {
         deployment: &deployment.name,
         limit: deployment
-            .configs()
-            .filter_map(|config| config.bytes(MAXMEMORY))
+            .servers()
+            .filter_map(|server| server.config.bytes(MAXMEMORY))
             .filter(|limit| *limit > 0)
             .min(),
         primaries: deployment.primary_count(),
@@ -270,7 +270,7 @@ fn size_redis<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing
 /// The estimate for memcached. Clients are assumed to spread the keys evenly over the servers.
 fn size_memcached<'m>(model: &'m Model, deployment: &'m Deployment) -> Option<Sizing<'m>> {
     let has_keyspaces = model.keyspaces_in(&deployment.name).next().is_some();
-    if !has_keyspaces || !deployment.invalid_settings.is_empty() {
+    if !has_keyspaces || deployment.has_gaps() {
         return None;
     }
     let slabs = Slabs::new(deployment, deployment.nodes.first()?);

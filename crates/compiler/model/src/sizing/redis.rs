@@ -15,8 +15,8 @@ use super::group::{Element, Key, KeyGroup};
 use super::layout::{Collection, Growth, KeyStorage, Layout, Packing};
 use super::packed::{EntrySize, Nodes, intset};
 use super::table::{ENTRY_BYTES, Table, poisson_mean};
+use crate::ServerConfig;
 use crate::spec::{Allocator, DataType, Scores};
-use crate::{EffectiveConfig, ReadConfig};
 
 /// The header of every value (`robj`).
 const OBJECT_BYTES: u64 = 16;
@@ -55,7 +55,7 @@ pub(super) struct Limits {
 
 impl Limits {
     /// Reads the settings `PREFIX-entries` and `PREFIX-value`.
-    fn from_config(config: EffectiveConfig<'_>, prefix: &str, default_entries: u64) -> Self {
+    fn from_config(config: &ServerConfig, prefix: &str, default_entries: u64) -> Self {
         Limits {
             entries: number_or(config, &format!("{prefix}-entries"), default_entries),
             value: number_or(config, &format!("{prefix}-value"), 64),
@@ -64,7 +64,7 @@ impl Limits {
 }
 
 /// A numeric setting: `default` if its value is unknown, and 0 if the version does not have it.
-fn number_or(config: EffectiveConfig<'_>, name: &str, default: u64) -> u64 {
+fn number_or(config: &ServerConfig, name: &str, default: u64) -> u64 {
     match config.number(name) {
         Some(number) => u64::try_from(number).unwrap_or(0),
         None if config.supports(name) => default,
@@ -95,9 +95,9 @@ pub(super) struct Store {
 
 impl Store {
     /// A setting that is unknown has its usual default.
-    pub(super) fn new(config: EffectiveConfig<'_>, allocator: Allocator) -> Store {
+    pub(super) fn new(config: &ServerConfig, allocator: Allocator) -> Store {
         let policy = config.enum_value(MAXMEMORY_POLICY).unwrap_or_default();
-        let target = config.deployment.target;
+        let target = config.target;
         Store {
             layout: Layout::new(target.engine, target.versions.last),
             allocator,

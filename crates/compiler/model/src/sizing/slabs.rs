@@ -1,13 +1,14 @@
 //! How many bytes items take on memcached. It stores each item in a chunk of the smallest slab class that fits, and
 //! gives each class whole pages (items.c, slabs.c).
 
+use crate::server_config::PAGE_BYTES;
 use cachewright_servers::catalog::memcached::option;
 use cachewright_servers::names::{DISABLE_CAS, SLAB_GROWTH_FACTOR, SLAB_MIN_SIZE};
+use cachewright_servers::value::Value;
 
 use super::group::KeyGroup;
 use crate::{Deployment, Node};
 
-pub(crate) const PAGE_BYTES: u64 = 1 << 20;
 /// The default `slab_chunk_max`. Larger items are chains of chunks.
 const MAX_CHUNK_BYTES: u64 = PAGE_BYTES / 2;
 const ITEM_HEADER_BYTES: u64 = 48;
@@ -36,7 +37,7 @@ impl Slabs {
         let sizes = std::iter::successors(Some(align(first)), |size| Some(align(*size as f64 * factor)));
         let small =
             sizes.take_while(|size| (*size as f64) < MAX_CHUNK_BYTES as f64 / factor).take(MAX_CLASSES);
-        let cas = if node.overrides.get(DISABLE_CAS).is_some() { 0 } else { CAS_BYTES };
+        let cas = if node.config.setting(DISABLE_CAS).is_some() { 0 } else { CAS_BYTES };
         Slabs {
             chunk_sizes: small.chain([MAX_CHUNK_BYTES]).collect(),
             item_overhead: ITEM_HEADER_BYTES + cas + ITEM_EXTRA_BYTES,
@@ -83,10 +84,18 @@ fn chunks(header_bytes: u64, value_bytes: u64) -> Vec<(u64, u64)> {
     ]
 }
 
+/// The catalog has no type for fractions, which therefore stay text.
+fn as_float(value: &Value) -> Option<f64> {
+    match value.as_number() {
+        Some(number) => u32::try_from(number).ok().map(f64::from),
+        None => value.as_text()?.parse().ok(),
+    }
+}
+
 /// A numeric option of a node, or its default.
 pub(super) fn number(deployment: &Deployment, node: &Node, name: &str) -> Option<f64> {
-    match node.overrides.get(name) {
-        Some(setting) => setting.first_arg()?.parse().ok(),
+    match node.config.setting(name) {
+        Some(setting) => as_float(setting.value.known()?),
         None => option(name)?.at(deployment.target.versions.last)?.default?.parse().ok(),
     }
 }

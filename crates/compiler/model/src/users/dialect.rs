@@ -2,6 +2,7 @@
 
 use cachewright_servers::catalog::acl::SubcommandRules;
 use cachewright_servers::catalog::{Catalog, Version, acl};
+use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::Value;
 
 /// The engine, version and channel default of the server that reads ACL rules. The same rules can grant other
@@ -28,6 +29,16 @@ impl AclDialect {
     /// Whether the version has a keyword, such as `clearselectors`, or a prefix, such as `&`.
     pub fn has_keyword(self, word: &str) -> bool {
         acl::rules(self.catalog).iter().any(|rule| rule.text == word && rule.since <= self.version)
+    }
+
+    /// The rules that allow all keys, channels and commands. Redis 6.0 has no channel rules.
+    pub(crate) fn all_permissions(self) -> Vec<AclRule> {
+        let mut rules = vec![AclRule::AllKeys];
+        if self.has_keyword("&") {
+            rules.push(AclRule::AllChannels);
+        }
+        rules.push(AclRule::AllCommands);
+        rules
     }
 
     /// Whether both have the same commands in the same categories.

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 
-use super::{Account, AclDialect, AclSelector, Password, Users, UsersOrigin, split_command};
+use super::{AclDialect, AclSelector, Password, User, Users, UsersOrigin, split_command};
 use crate::spec::UserPassword;
 
 /// A user that is not the same on two servers, or may not be.
@@ -18,23 +18,23 @@ use crate::spec::UserPassword;
 pub enum UserDifference<'u> {
     Added {
         name: &'u str,
-        new: &'u Account,
+        new: &'u User,
     },
     Removed {
         name: &'u str,
-        old: &'u Account,
+        old: &'u User,
     },
     Changed {
         name: &'u str,
-        old: &'u Account,
-        new: &'u Account,
+        old: &'u User,
+        new: &'u User,
         access: Box<AccessDifference>,
     },
     /// The user's passwords cannot be compared, because the value of `password` is not available. The rest of the user
     /// was compared.
     UnknownPassword {
         name: &'u str,
-        new: &'u Account,
+        new: &'u User,
         password: &'u UserPassword,
     },
     /// The user's rules could not be read. If `name` is `None`, there may be more users than were read.
@@ -104,19 +104,20 @@ pub fn compare_users<'u>(old: &'u Users, new: &'u Users) -> Vec<UserDifference<'
         [old.service, new.service].into_iter().flatten().any(|service| service.blocks(name, sub))
     };
     let mut differences = Vec::new();
-    let names: BTreeSet<&str> = old.accounts.keys().chain(new.accounts.keys()).map(String::as_str).collect();
+    let [before, after] = [old, new].map(|users| users.iter().collect::<BTreeMap<_, _>>());
+    let names: BTreeSet<&str> = before.keys().chain(after.keys()).copied().collect();
     for name in names {
-        match (old.accounts.get(name), new.accounts.get(name)) {
+        match (before.get(name).copied(), after.get(name).copied()) {
             (Some(Err(reason)), _) | (_, Some(Err(reason))) => {
                 differences.push(UserDifference::Unknown { name: Some(name), reason });
             }
             (Some(Ok(old)), Some(Ok(new))) => {
                 differences.extend(compare_accounts(name, old, new, &is_blocked));
             }
-            (None, Some(Ok(account))) if old.incomplete.is_none() => {
+            (None, Some(Ok(account))) if old.incomplete_reason().is_none() => {
                 differences.push(UserDifference::Added { name, new: account });
             }
-            (Some(Ok(account)), None) if new.incomplete.is_none() => {
+            (Some(Ok(account)), None) if new.incomplete_reason().is_none() => {
                 differences.push(UserDifference::Removed { name, old: account });
             }
             // It may be among the users that could not be read.
@@ -134,21 +135,21 @@ type IsBlocked<'a> = dyn Fn(&str, Option<&str>) -> bool + 'a;
 
 fn compare_accounts<'u>(
     name: &'u str,
-    old: &'u Account,
-    new: &'u Account,
+    old: &'u User,
+    new: &'u User,
     is_blocked: &IsBlocked<'_>,
 ) -> Vec<UserDifference<'u>> {
     let mut access = AccessDifference {
-        enabled: new_if_changed(old.permissions.enabled, new.permissions.enabled),
-        nopass: new_if_changed(old.permissions.nopass, new.permissions.nopass),
-        skips_sanitizing: new_if_changed(old.skips_sanitizing, new.skips_sanitizing),
+        enabled: new_if_changed(old.permissions().enabled, new.permissions().enabled),
+        nopass: new_if_changed(old.permissions().nopass, new.permissions().nopass),
+        skips_sanitizing: new_if_changed(old.skips_sanitizing(), new.skips_sanitizing()),
         opens: new.is_open() && !old.is_open(),
         gained: only_in(new, old, is_blocked),
         lost: only_in(old, new, is_blocked),
         ..AccessDifference::default()
     };
     if !access.lost.is_empty() {
-        access.kept = narrowed_scope(&old.permissions.root, &new.permissions.root, &access.lost);
+        access.kept = narrowed_scope(&old.permissions().root, &new.permissions().root, &access.lost);
     }
 
     let unknown_password = incomparable_password(old, new);
@@ -172,7 +173,7 @@ fn new_if_changed(old: bool, new: bool) -> Option<bool> {
 }
 
 /// A password that prevents the comparison: it is only known by reference, while another one is only known by hash.
-fn incomparable_password<'u>(old: &'u Account, new: &'u Account) -> Option<&'u UserPassword> {
+fn incomparable_password<'u>(old: &'u User, new: &'u User) -> Option<&'u UserPassword> {
     let mut all = old.passwords.iter().chain(&new.passwords);
     if all.clone().all(|password| password.reference.is_some()) {
         return None;
@@ -180,7 +181,7 @@ fn incomparable_password<'u>(old: &'u Account, new: &'u Account) -> Option<&'u U
     all.find(|password| password.hash.is_none())?.reference.as_ref()
 }
 
-fn passwords_only_in(account: &Account, other: &Account) -> Vec<Password> {
+fn passwords_only_in(account: &User, other: &User) -> Vec<Password> {
     let mut passwords = account.passwords.clone();
     passwords.retain(|password| !other.passwords.iter().any(|other| is_same_password(password, other)));
     passwords
@@ -196,11 +197,11 @@ fn is_same_password(a: &Password, b: &Password) -> bool {
 
 /// The rules for what `account` may do and `other` may not. The root selector is compared rule by rule. A selector in
 /// parentheses is reported as a whole.
-fn only_in(account: &Account, other: &Account, is_blocked: &IsBlocked<'_>) -> Vec<AclRule> {
+fn only_in(account: &User, other: &User, is_blocked: &IsBlocked<'_>) -> Vec<AclRule> {
     let mut rules = Vec::new();
-    let root = &account.permissions.root;
+    let root = &account.permissions().root;
     if !is_covered_by(root, other, is_blocked) {
-        rules = missing_rules(root, &other.permissions.root, is_blocked);
+        rules = missing_rules(root, &other.permissions().root, is_blocked);
     }
     for (written, selector) in written_selectors(account) {
         if is_covered_by(selector, other, is_blocked) {
@@ -217,8 +218,8 @@ fn only_in(account: &Account, other: &Account, is_blocked: &IsBlocked<'_>) -> Ve
 
 /// Whether one selector of `account` allows everything that `selector` does. A command must be allowed by one selector as
 /// a whole, but it does not matter by which.
-fn is_covered_by(selector: &AclSelector, account: &Account, is_blocked: &IsBlocked<'_>) -> bool {
-    account.permissions.all_selectors().any(|other| missing_rules(selector, other, is_blocked).is_empty())
+fn is_covered_by(selector: &AclSelector, account: &User, is_blocked: &IsBlocked<'_>) -> bool {
+    account.permissions().all_selectors().any(|other| missing_rules(selector, other, is_blocked).is_empty())
 }
 
 /// The rules for what `selector` allows and `other` does not.
@@ -233,12 +234,12 @@ fn missing_rules(selector: &AclSelector, other: &AclSelector, is_blocked: &IsBlo
 }
 
 /// The selectors in parentheses that are in effect, each with its rule.
-fn written_selectors(account: &Account) -> impl Iterator<Item = (&AclRule, &AclSelector)> {
+fn written_selectors(account: &User) -> impl Iterator<Item = (&AclRule, &AclSelector)> {
     let rules: Vec<&AclRule> =
-        account.rules.iter().filter(|rule| matches!(rule, AclRule::Selector(_))).collect();
+        account.plain_rules().filter(|rule| matches!(rule, AclRule::Selector(_))).collect();
     // `clearselectors` or `reset` may have dropped the earliest ones.
-    let cleared = rules.len().saturating_sub(account.permissions.selectors.len());
-    rules.into_iter().skip(cleared).zip(&account.permissions.selectors)
+    let cleared = rules.len().saturating_sub(account.permissions().selectors.len());
+    rules.into_iter().skip(cleared).zip(&account.permissions().selectors)
 }
 
 /// A `+command` rule for each command that `selector` allows and `other` does not.
@@ -421,7 +422,18 @@ mod tests {
     /// A Redis server with the user `app`, which has these rules.
     fn users(version: &str, rules: &str) -> Users {
         let dialect = AclDialect::new(Engine::Redis, version.parse().unwrap(), None);
-        Users::from_rules([("app".to_owned(), read_rules(rules).without_spans())].into(), None, dialect)
+        let span = cachewright_diagnostic::Span::default();
+        let rules = read_rules(rules)
+            .without_spans()
+            .into_iter()
+            .map(|rule| cachewright_diagnostic::Spanned::new(rule, span));
+        let user = crate::users::User::from_rules(
+            cachewright_diagnostic::Spanned::new("app".to_owned(), span),
+            rules,
+            dialect,
+            &mut |_, _, _| None,
+        );
+        Users::new(crate::users::UsersOrigin::Declared(None), [user])
     }
 
     fn rules_text(rules: &[AclRule]) -> String {

@@ -6,10 +6,8 @@ use cachewright_diagnostic::Spanned;
 use cachewright_servers::catalog::Version;
 use cachewright_servers::text::acl::AclRule;
 
-use super::{
-    Permissions, UserInputs, allows_all_channels_by_default, evaluate_rules, existing_commands, is_blocked,
-};
-use crate::topology::User;
+use super::{Permissions, UserInputs, evaluate_rules, existing_commands, is_blocked};
+use crate::User;
 
 /// These commands show the names of all keys, whatever the key patterns of their user.
 const LISTING_COMMANDS: &str = "client|tracking clusterscan randomkey scan";
@@ -27,7 +25,7 @@ pub(super) fn hide_key_names(users: &mut [User], inputs: &UserInputs<'_>) {
     if !users.iter().any(|user| has_general_library(user).is_some()) {
         return;
     }
-    let all_channels = allows_all_channels_by_default(inputs);
+    let all_channels = inputs.dialect.channels_open;
     let evaluate = |user: &User| {
         evaluate_rules(user.rules.iter().map(|rule| &rule.value), inputs.target, version, all_channels)
     };
@@ -84,7 +82,7 @@ mod tests {
         );
         let model = lower_spec(&spec, &[]).model.unwrap();
         let deployment = &model.deployments[0];
-        let web = deployment.permissions(deployment.user("web").unwrap());
+        let web = deployment.user("web").unwrap().permissions();
         assert!(
             web.allows("get", None) && web.allows("geosearchstore", None) && !web.allows("georadius", None)
         );

@@ -9,39 +9,42 @@
 //! backup job or the proxy log in as it, so that its rules are generated. A user can be both, to give a derived user more
 //! passwords.
 
-mod accounts;
 mod derived;
 mod dialect;
 mod difference;
+mod from_spec;
 mod isolation;
 mod keyspaces;
+mod list;
 mod permissions;
 mod problem;
 mod rules;
 mod status_keys;
 #[cfg(test)]
 mod tests;
+mod user;
 mod validate;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, builtin};
-use cachewright_servers::catalog::{Target, Version, acl};
+use cachewright_servers::catalog::{Target, Version};
 use cachewright_servers::text::acl::{AclRule, write_acl_line};
 
-pub use self::accounts::{Account, Password, Users, UsersOrigin};
 use self::derived::observer_rules;
 pub use self::derived::{replication_rules, sentinel_rules};
 pub use self::dialect::AclDialect;
 pub use self::difference::{AccessDifference, UserDifference, compare_users};
 pub use self::keyspaces::RequiredPermissions;
 pub(crate) use self::keyspaces::existing_commands;
+pub use self::list::{Users, UsersOrigin};
 pub use self::permissions::{AclSelector, Permissions, evaluate_rules};
 pub use self::problem::AclRuleError;
 pub use self::rules::{RuleContext, keep_valid};
+pub use self::user::{NamePassword, Password, User};
 pub use self::validate::{password_hash, validate_rules};
+use super::Login;
 use super::backup::{BACKUP_USER, Backup};
 use super::keyspace::{Grant, Keyspace};
 use super::origin::Derivation;
-use super::topology::{Login, User};
 use crate::spec::{NameMap, Platform, SecretRef, UserPassword, UserSpec};
 
 /// The user of unauthenticated connections.
@@ -74,8 +77,8 @@ pub struct UserInputs<'a> {
     pub is_watched: bool,
     pub has_aof: bool,
     pub target: &'a Target,
-    /// The value of `acl-pubsub-default`: true for `allchannels`, `None` if it is not set.
-    pub all_channels_by_default: Option<bool>,
+    /// That of the oldest target version.
+    pub dialect: AclDialect,
     /// The password of the default user.
     pub requirepass: Option<&'a Spanned<SecretRef>>,
     /// The deployment's name, for diagnostics.
@@ -111,7 +114,10 @@ pub fn users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<User
             // (`derived::shared` in lowering).
             let replica_password =
                 inputs.replication.filter(|login| login.is_default_user()).map(|login| &login.password);
-            users.push(builtin_default_user(inputs.target, inputs.requirepass.or(replica_password), span));
+            // It must be in the file: otherwise the server leaves it open, even with `requirepass` (measured from 6.0.20
+            // to 9.1.2).
+            let password = inputs.requirepass.or(replica_password).map(plain_password);
+            users.push(User::built_in(password, span, inputs.dialect));
         } else {
             users.push(disabled_default_user(inputs, span));
             user_diagnostics.extend(check_default_user_logins(inputs, span));
@@ -138,8 +144,16 @@ fn declared_user(
     inputs: &UserInputs<'_>,
     diagnostics: &mut Diagnostics,
 ) -> User {
-    let passwords = spec.password.as_ref().map_or_default(|passwords| passwords.0.clone());
-    let mut user = User::new(name.clone(), passwords, vec![enabled_rule(spec, name.span)], None);
+    let passwords = spec
+        .password
+        .as_ref()
+        .map_or_default(|passwords| passwords.0.iter().cloned().map(Password::from).collect());
+    let mut user =
+        User::new(name.clone(), passwords, vec![enabled_rule(spec, name.span)], None, inputs.dialect);
+    user.rules_span = spec.rules.as_ref().map_or(name.span, |rules| rules.span);
+    user.general_library_span =
+        spec.libraries().find(|library| library.is_general()).map(|library| library.span);
+    user.keyspace_spans = spec.keyspace_names().map(|name| name.span).collect();
     // The rules of a derived user are generated, so the spec must not have any.
     if let (Some(derived), Some(rules)) = (derived, &spec.rules) {
         user.rules_valid = false;
@@ -196,8 +210,8 @@ fn is_blocked(rule: &AclRule, platform: Platform) -> bool {
     platform.service().is_some_and(|service| service.blocks(name, sub.as_deref()))
 }
 
-fn plain_password(password: &Spanned<SecretRef>) -> Spanned<UserPassword> {
-    Spanned::new(password.value.clone().into(), password.span)
+fn plain_password(password: &Spanned<SecretRef>) -> Password {
+    Password::from(password.clone().map(UserPassword::from))
 }
 
 /// The default user, turned off. With an AOF it keeps all permissions, because servers replay the transactions in the
@@ -205,21 +219,18 @@ fn plain_password(password: &Spanned<SecretRef>) -> Spanned<UserPassword> {
 fn disabled_default_user(inputs: &UserInputs<'_>, span: Span) -> User {
     let mut rules = vec![Spanned::new(AclRule::Off, span)];
     if inputs.has_aof && !inputs.platform.is_managed() {
-        rules.extend(all_permissions(inputs.target).into_iter().map(|rule| Spanned::new(rule, span)));
+        rules.extend(inputs.dialect.all_permissions().into_iter().map(|rule| Spanned::new(rule, span)));
     } else if inputs.target.versions.first < Version::new(6, 2, 0) && !inputs.platform.is_managed() {
         // Many libraries log in with `HELLO 3 AUTH`, which 6.0 checks against this user (measured on 6.0.16).
         rules.push(Spanned::new(derived::allow_command("hello", None), span));
     }
-    User::new(Spanned::new(DEFAULT_USER.to_owned(), span), Vec::new(), rules, Some(Derivation::Users))
-}
-
-fn all_permissions(target: &Target) -> Vec<AclRule> {
-    let mut rules = vec![AclRule::AllKeys];
-    if derived::supports_channel_acls(target.versions.first) {
-        rules.push(AclRule::AllChannels);
-    }
-    rules.push(AclRule::AllCommands);
-    rules
+    User::new(
+        Spanned::new(DEFAULT_USER.to_owned(), span),
+        Vec::new(),
+        rules,
+        Some(Derivation::Users),
+        inputs.dialect,
+    )
 }
 
 /// The users of sentinels, by name. Empty without an `admin`, an `observer` and `proxies`.
@@ -231,19 +242,20 @@ pub(crate) fn sentinel_users(
     observer: Option<&Login>,
     proxies: &[Login],
     target: &Target,
+    dialect: AclDialect,
     requirepass: Option<&Spanned<SecretRef>>,
     diagnostics: &mut Diagnostics,
 ) -> Vec<User> {
     let logins = [
-        (admin, Derivation::SentinelAuth, all_permissions(target)),
+        (admin, Derivation::SentinelAuth, dialect.all_permissions()),
         (observer, Derivation::Observer, derived::sentinel_observer_rules()),
     ];
     // The proxies of all deployments share one user, which has the password of each.
     let proxies =
         proxies.iter().map(|login| (Some(login), Derivation::Proxy, derived::sentinel_proxy_rules()));
-    let mut users = users_of_logins(None, logins.into_iter().chain(proxies), diagnostics);
+    let mut users = users_of_logins(None, logins.into_iter().chain(proxies), dialect, diagnostics);
     let Some(span) = users.first().map(|user| user.name.span) else { return users };
-    let mut default = builtin_default_user(target, requirepass, span);
+    let mut default = User::built_in(requirepass.map(plain_password), span, dialect);
     if admin.is_some() {
         let rules = std::iter::once(AclRule::On).chain(derived::sentinel_client_rules(target));
         default.rules = rules.map(|rule| Spanned::new(rule, span)).collect();
@@ -251,20 +263,6 @@ pub(crate) fn sentinel_users(
     users.push(default);
     users.sort_by(|a, b| a.name.value.cmp(&b.name.value));
     users
-}
-
-/// The default user as it is without an ACL file. It must be in the file, because otherwise the server leaves it
-/// open, even with `requirepass` (measured from 6.0.20 to 9.1.2).
-pub fn builtin_default_user(target: &Target, requirepass: Option<&Spanned<SecretRef>>, span: Span) -> User {
-    let mut rules = vec![AclRule::On];
-    let passwords: Vec<_> = requirepass.map(plain_password).into_iter().collect();
-    if passwords.is_empty() {
-        rules.push(AclRule::NoPass);
-    }
-    rules.extend(all_permissions(target));
-    let rules = rules.into_iter().map(|rule| Spanned::new(rule, span)).collect();
-    let name = Spanned::new(DEFAULT_USER.to_owned(), span);
-    User::new(name, passwords, rules, Some(Derivation::Users))
 }
 
 /// Reports servers that would log in as the default user although it is off.
@@ -311,9 +309,9 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
         let user = Some(Spanned::new(BACKUP_USER.to_owned(), backup.span));
         Some(Login { user, password: backup.user_password.clone()? })
     });
-    let by_certificate = inputs
-        .certificate_user
-        .and_then(|name| derived_user(name, None, Derivation::Replication, replication.clone(), diagnostics));
+    let by_certificate = inputs.certificate_user.and_then(|name| {
+        derived_user(name, None, Derivation::Replication, replication.clone(), inputs.dialect, diagnostics)
+    });
     let logins = [
         (inputs.replication, Derivation::Replication, replication),
         (inputs.sentinel_auth, Derivation::SentinelAuth, sentinel_rules(engine, version)),
@@ -321,19 +319,22 @@ fn derived_users(inputs: &UserInputs<'_>, diagnostics: &mut Diagnostics) -> Vec<
         (backup.as_ref(), Derivation::Backup, derived::backup_rules(inputs)),
         (inputs.proxy, Derivation::Proxy, derived::proxy_rules(version)),
     ];
-    users_of_logins(by_certificate, logins, diagnostics)
+    users_of_logins(by_certificate, logins, inputs.dialect, diagnostics)
 }
 
 /// A user for each login, with the rules beside it, after `first`. Logins with the same name are merged into one user.
 fn users_of_logins<'l>(
     first: Option<User>,
     logins: impl IntoIterator<Item = (Option<&'l Login>, Derivation, Vec<AclRule>)>,
+    dialect: AclDialect,
     diagnostics: &mut Diagnostics,
 ) -> Vec<User> {
     let mut users = Vec::from_iter(first);
     for (login, derivation, rules) in logins {
         let Some(Login { user: Some(name), password }) = login else { continue };
-        let Some(user) = derived_user(name, Some(password), derivation, rules, diagnostics) else { continue };
+        let Some(user) = derived_user(name, Some(password), derivation, rules, dialect, diagnostics) else {
+            continue;
+        };
         match users.iter_mut().find(|other| other.name.value == user.name.value) {
             Some(other) => merge(other, &user),
             None => users.push(user),
@@ -349,6 +350,7 @@ fn derived_user(
     password: Option<&Spanned<SecretRef>>,
     derivation: Derivation,
     rules: Vec<AclRule>,
+    dialect: AclDialect,
     diagnostics: &mut Diagnostics,
 ) -> Option<User> {
     if name.value == DEFAULT_USER {
@@ -365,13 +367,19 @@ fn derived_user(
         return None;
     }
     let rules = std::iter::once(AclRule::On).chain(rules).map(|rule| Spanned::new(rule, name.span)).collect();
-    Some(User::new(name.clone(), Vec::from_iter(password.map(plain_password)), rules, Some(derivation)))
+    Some(User::new(
+        name.clone(),
+        Vec::from_iter(password.map(plain_password)),
+        rules,
+        Some(derivation),
+        dialect,
+    ))
 }
 
 /// Adds the passwords and permissions of a user to another one with the same name, except the first rule (`on`).
 fn merge(user: &mut User, other: &User) {
     for password in &other.passwords {
-        if !user.passwords.iter().any(|known| known.value == password.value) {
+        if !user.passwords.contains(password) {
             user.passwords.push(password.clone());
         }
     }
@@ -400,10 +408,4 @@ fn explicit_rules_conflict(derived: &User, rules: Span) -> Diagnostic {
     )
     .related(derived.name.span, format!("`{key}` names the user here"))
     .help("remove `rules`, or move them to another user")
-}
-
-/// Whether new users can use all channels on the oldest target version.
-fn allows_all_channels_by_default(inputs: &UserInputs<'_>) -> bool {
-    let known = acl::behaviour(inputs.target, inputs.target.versions.first);
-    inputs.all_channels_by_default.unwrap_or_else(|| known.is_some_and(|behaviour| behaviour.channels_open))
 }

@@ -10,7 +10,7 @@ use cachewright_servers::text;
 use cachewright_servers::text::acl::{AclRule, SpannedRule, read_rules};
 
 use super::problem::{add_syntax_help, product_version};
-use super::{UserInputs, allows_all_channels_by_default, validate};
+use super::{UserInputs, validate};
 use crate::lower::unverified_name;
 use crate::spec::{UserSpec, literal_secret_error};
 
@@ -54,7 +54,7 @@ pub(super) fn parse_and_validate(
     let context = RuleContext {
         target: inputs.target,
         is_managed: inputs.platform.is_managed(),
-        all_channels_by_default: allows_all_channels_by_default(inputs),
+        all_channels_by_default: inputs.dialect.channels_open,
     };
     keep_valid(parsed_rules, user, context, |range| source_map.spec_span(range), diagnostics)
 }

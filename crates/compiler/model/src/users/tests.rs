@@ -55,7 +55,7 @@ fn lower(
         in_cluster: false,
         requirepass: None,
         has_aof: false,
-        all_channels_by_default: None,
+        dialect: AclDialect::new(target.catalog, target.versions.first, None),
         deployment: "d",
         sources: &sources,
     };

@@ -45,8 +45,11 @@ impl Backend for Compose {
     fn commands(&self, _: &Model, selected: &[AnyNode<'_>], _: &[Artifact]) -> Vec<String> {
         // Reverse the order of the spec: the initial primaries then come last, so that each needs only one switchover.
         let mut names: Vec<String> = selected.iter().rev().map(|node| node.id().to_string()).collect();
-        let with_backups: BTreeSet<String> =
-            selected.iter().filter(|node| node.deployment.backup.is_some()).map(AnyNode::group_dir).collect();
+        let with_backups: BTreeSet<String> = selected
+            .iter()
+            .filter(|node| node.deployment.backup.is_some())
+            .map(|node| node.group_dir())
+            .collect();
         names.extend(with_backups.iter().map(|name| format!("{name}-backup")));
         let proxies: BTreeSet<String> =
             selected.iter().filter_map(|node| Some(node.deployment.proxy()?.name)).collect();
@@ -73,13 +76,13 @@ impl Backend for Compose {
 
 /// Reports a port that cannot be published on the machine, or that an earlier deployment already publishes.
 fn published_port(model: &Model, deployment: &Deployment) -> Option<Diagnostic> {
-    let port = deployment.published_port()?;
+    let port = deployment.published_port?;
     // Sentinels and cluster nodes would redirect clients to names that only containers can resolve.
     if deployment.is_sentinel() || deployment.nodes.len() > 1 || !deployment.is_standalone() {
         let help = "do not publish the port, and run the clients in the same Compose project";
         return Some(unsupported(port.span, "only a single standalone server can publish its port", help));
     }
-    let mut others = model.deployments.iter().filter_map(Deployment::published_port);
+    let mut others = model.deployments.iter().filter_map(|deployment| deployment.published_port);
     let earlier = others.find(|other| other.number == port.number && other.span < port.span)?;
     let title = format!("two deployments publish port {}", port.number);
     Some(

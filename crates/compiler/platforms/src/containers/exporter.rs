@@ -1,7 +1,7 @@
 //! The exporter for Prometheus that runs beside a server in its pod.
 
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, ReadConfig, Setting, SettingValue, StatusKey};
+use cachewright_model::{AnyNode, ConfigValue, Setting, StatusKey};
 use cachewright_servers::names::{ENABLE_SSL, REQUIREPASS, SSL_VERIFY_MODE, TLS_CERT_FILE, TLS_KEY_FILE};
 use cachewright_servers::value::Value;
 use serde::Serialize;
@@ -48,7 +48,7 @@ pub(crate) fn exporter_login<'m>(node: &AnyNode<'m>) -> Option<ExporterLogin<'m>
 /// Whether a flag of memcached is set.
 pub(crate) fn is_on(node: &AnyNode<'_>, option: &str) -> bool {
     node.setting(option)
-        .is_some_and(|setting| !matches!(setting.value, SettingValue::Value(Value::Bool(false))))
+        .is_some_and(|setting| !matches!(setting.value, ConfigValue::Known(Value::Bool(false))))
 }
 
 pub(crate) fn exporter_port(node: &AnyNode<'_>) -> u16 {
@@ -61,7 +61,7 @@ impl Exporter {
         let image = node.container()?.exporter.clone()?.value;
         let address = format!("localhost:{}", node.client_port());
         // Only memcached has no config.
-        let Some(config) = node.config() else { return Some(Self::for_memcached(node, image, &address)) };
+        let Some(config) = node.directives() else { return Some(Self::for_memcached(node, image, &address)) };
 
         let ExporterLogin { user, password } = exporter_login(node)?;
         let scheme = if node.tls().is_some() { "rediss" } else { "redis" };

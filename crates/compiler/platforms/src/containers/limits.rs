@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Spanned};
-use cachewright_model::{AnyNode, Deployment, ReadConfig, Topology};
+use cachewright_model::{AnyNode, Deployment, Topology};
 use cachewright_render::certificate_dirs;
 use cachewright_render::handover::{SAFE_DOWN_AFTER, may_seem_down};
 use cachewright_servers::catalog::image::ImageReference;
@@ -71,7 +71,7 @@ fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
     let mut found = Vec::new();
     for (name, reason) in HOST_SETTINGS {
         let Some(setting) = node.setting(name) else { continue };
-        let is_default = node.config().is_some_and(|config| config.deployment.is_default(setting));
+        let is_default = node.directives().is_some_and(|config| config.is_default(setting));
         if !is_default && let Some(span) = setting.origin.span() {
             found.push(unsupported(
                 span,
@@ -91,7 +91,7 @@ fn settings(node: &AnyNode<'_>) -> Vec<Diagnostic> {
 
 fn version(node: &AnyNode<'_>) -> Option<Diagnostic> {
     let target = node.target();
-    let span = node.config()?.deployment.version_span;
+    let span = node.set.version_span;
     if target.engine != Engine::Redis || target.versions.first >= OLDEST {
         return None;
     }
@@ -203,8 +203,14 @@ fn sasl(node: &AnyNode<'_>) -> Option<Diagnostic> {
 /// Reports an `ext_path` (`PATH:SIZE`, where memcached keeps items on disk) outside the volume of the container.
 fn extstore(node: &AnyNode<'_>) -> Option<Diagnostic> {
     let span = node.setting(EXT_PATH)?.origin.span()?;
-    let mut values =
-        node.node.overrides.arguments().filter(|(name, _)| *name == EXT_PATH).filter_map(|(_, value)| value);
+    let mut values = node
+        .node
+        .config
+        .settings
+        .own
+        .arguments()
+        .filter(|(name, _)| *name == EXT_PATH)
+        .filter_map(|(_, value)| value);
     let outside = values.find(|value| Path::new(value).parent() != Some(Path::new(EXTSTORE_DIR)))?;
     let size = outside.split_once(':').map_or("", |(_, size)| size);
     let title = format!("on {}, memcached can only write to {EXTSTORE_DIR}", node.platform().title());
@@ -218,7 +224,7 @@ fn extstore(node: &AnyNode<'_>) -> Option<Diagnostic> {
 /// Reports a primary that could not come back after a restart. start.sh keeps an empty primary from erasing its
 /// replicas, and in the `replicated` topology nothing promotes a replica.
 fn restart(deployment: &Deployment) -> Option<Diagnostic> {
-    let config = deployment.config_for(deployment.nodes.first()?);
+    let config = &deployment.nodes.first()?.config;
     let is_stuck = matches!(deployment.topology, Topology::Replicated { .. })
         && deployment.has_replicas()
         && !deployment.is_cache()
@@ -227,7 +233,7 @@ fn restart(deployment: &Deployment) -> Option<Diagnostic> {
         return None;
     }
     Some(unsupported(
-        config.setting_or_node_span(SAVE),
+        config.span(SAVE).unwrap_or(deployment.nodes[0].span),
         format!(
             "the primary of `{}` does not save its data, so after a container restart it would be empty, and no replica would be promoted",
             deployment.name.value

@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::escape::comment_text;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Deployment, EffectiveConfig, Model, Node, ReadConfig, Setting, Topology};
+use cachewright_model::{AnyNode, Deployment, Model, Node, ServerConfig, Setting, Topology};
 use cachewright_render::start_script::{Variables, assignments, list};
 use cachewright_render::{
     FileLocation, InstallPolicy, Renderer, WORLD_READABLE_MODE, client_binary, handover, meet_address,
@@ -17,7 +17,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
     let model = renderer.model;
     let dir = node.group_dir();
     let location = FileLocation { dir: &dir, node: Some(node.id()), file: "container.vars" };
-    let Some(config) = node.config() else {
+    let Some(config) = node.directives() else {
         return renderer.add_scripts(location, scripts::of_node(model, node));
     };
     let engine = node.target().engine;
@@ -27,7 +27,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
         ("program", format!("{engine}-server")),
         ("client", client_binary(engine).to_owned()),
         ("port", if uses_tls(deployment) { node.client_port() } else { node.node.port }.to_string()),
-        ("tls_options", list(tls_options(&config))),
+        ("tls_options", list(tls_options(node))),
     ];
     if deployment.is_sentinel() {
         variables.extend(sentinel_variables(model, deployment, &config));
@@ -53,12 +53,12 @@ pub(super) fn login<'m>(
 ) -> (Option<&'m str>, Option<&'m SecretRef>) {
     // Without users, each node may have a password of its own.
     if deployment.users.is_empty() {
-        return (None, deployment.setting(node, REQUIREPASS).and_then(Setting::secret));
+        return (None, node.config.setting(REQUIREPASS).and_then(Setting::secret));
     }
     deployment.container_login().unwrap_or_default()
 }
 
-fn sentinel_variables(model: &Model, deployment: &Deployment, config: &EffectiveConfig<'_>) -> Variables {
+fn sentinel_variables(model: &Model, deployment: &Deployment, config: &ServerConfig) -> Variables {
     let monitored = model.monitored_deployments(deployment).map(|(.., monitor)| monitor.master_name.clone());
     let (user, password) = match deployment.admin() {
         Some(admin) => (admin.name.value.clone(), admin.plain_password()),
@@ -67,12 +67,7 @@ fn sentinel_variables(model: &Model, deployment: &Deployment, config: &Effective
     vec![("login", user), ("login_secret", source(password)), ("monitored", list(monitored))]
 }
 
-fn server_variables(
-    model: &Model,
-    deployment: &Deployment,
-    node: &Node,
-    config: &EffectiveConfig<'_>,
-) -> Variables {
+fn server_variables(model: &Model, deployment: &Deployment, node: &Node, config: &ServerConfig) -> Variables {
     let (user, password) = login(deployment, node);
     let mut variables =
         vec![("login", user.unwrap_or_default().to_owned()), ("login_secret", source(password))];

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 use cachewright_model::sizing::footprint::{ContainerMemory, container_memory};
 use cachewright_model::spec::{SecretRef, Survives};
-use cachewright_model::{AnyNode, Deployment, HostId, Model, NodeId, NodeKind, ReadConfig, Topology};
+use cachewright_model::{AnyNode, Deployment, HostId, Model, NodeId, NodeKind, Topology};
 use cachewright_render::start_script::REPLICA_OF_VARIABLE;
 use cachewright_render::{
     Artifact, certificate_dirs, meet_address, memcached, required_files, scripts, sha256_hex,
@@ -249,9 +249,9 @@ impl HostFile {
 pub(crate) fn tls_files(node: &AnyNode<'_>) -> Vec<(&'static str, String)> {
     let mut files = Vec::new();
     for (key, [directive, option]) in TLS_KEYS {
-        let path = match node.config() {
+        let path = match node.directives() {
             Some(config) => config.text(directive).map(str::to_owned),
-            None => node.setting(option).and_then(|option| option.first_arg()).map(str::to_owned),
+            None => node.setting(option).and_then(|option| option.first_word()).map(str::to_owned),
         };
         files.extend(path.filter(|path| !path.is_empty()).map(|path| (key, path)));
     }
@@ -410,7 +410,7 @@ impl Pod {
         Pod {
             name: node.id().0.clone(),
             port: node.first_port(),
-            published_port: node.deployment.published_port().map(|port| port.value.to_string()),
+            published_port: node.deployment.published_port.map(|port| port.value.to_string()),
             memory_mib: declared_mib.or(derived.map(|memory| mib_with_spare(memory.limit))),
             requested_mib: declared_mib.or(derived.map(|memory| mib_with_spare(memory.request))),
             // An error in the arguments was already reported when memcached.argv was rendered.

@@ -57,7 +57,7 @@ impl Backend for Elasticache {
     }
 
     fn commands(&self, model: &Model, _: &[AnyNode<'_>], _: &[Artifact]) -> Vec<String> {
-        let deployments = model.servers().filter(|deployment| deployment.platform() == platform());
+        let deployments = model.servers().filter(|deployment| deployment.platform == platform());
         let passwords: BTreeSet<String> =
             deployments.flat_map(Deployment::passwords).map(render::terraform_variable).collect();
         let mut variables = vec!["subnet_group_name".to_owned(), "security_group_ids".to_owned()];

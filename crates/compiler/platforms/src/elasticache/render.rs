@@ -137,10 +137,10 @@ fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'
     let parameters =
         managed.printed_parameters().filter(|(parameter, value)| parameter.default.as_ref() != Some(value));
     let mut users = Vec::new();
-    for user in &deployment.users {
+    for user in deployment.users.iter() {
         // A user group of Valkey takes no user without a password, and turns the default user off by leaving it out.
         if deployment.target.engine == Engine::Redis || !user.passwords.is_empty() {
-            users.push(cache_user(&id, deployment, user)?);
+            users.push(cache_user(&id, user)?);
         }
     }
 
@@ -176,14 +176,10 @@ fn cache<'a>(deployment: &'a Deployment, managed: &'a Managed) -> Result<Cache<'
     })
 }
 
-fn cache_user<'a>(
-    cache_id: &str,
-    deployment: &Deployment,
-    user: &'a User,
-) -> Result<CacheUser<'a>, RenderErrorKind> {
+fn cache_user<'a>(cache_id: &str, user: &'a User) -> Result<CacheUser<'a>, RenderErrorKind> {
     // A disabled user only keeps its rules if it has a password and more than one rule. Any other is written as plainly
     // off.
-    let keeps_rules = deployment.can_log_in(user) || (!user.passwords.is_empty() && user.rules.len() > 1);
+    let keeps_rules = user.can_log_in() || (!user.passwords.is_empty() && user.rules.len() > 1);
     Ok(CacheUser {
         id: user_id(cache_id, &user.name),
         name: &user.name,
@@ -194,7 +190,7 @@ fn cache_user<'a>(
         } else {
             "off -@all".to_owned()
         },
-        passwords: user.passwords.iter().map(|password| terraform_variable(&password.secret)).collect(),
+        passwords: user.password_references().map(|password| terraform_variable(&password.secret)).collect(),
     })
 }
 

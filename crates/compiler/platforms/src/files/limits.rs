@@ -17,7 +17,7 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     }
     if let Some(user) = deployment.users.first() {
         for name in [ACLFILE, USER] {
-            let mut settings = deployment.nodes.iter().filter_map(|node| deployment.setting(node, name));
+            let mut settings = deployment.nodes.iter().filter_map(|node| node.config.setting(name));
             let Some(span) = settings.find_map(|setting| setting.origin.span()) else { continue };
             let title = format!(
                 "`{name}` conflicts with the users of the spec, which a plain file has in `user` lines"
@@ -33,7 +33,7 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Diagnostic> {
     found.extend(missing_admin(deployment));
     let mut ids = BTreeSet::new();
     for id in sentinel_ids(deployment) {
-        if !ids.insert(id.first_arg())
+        if !ids.insert(id.first_word())
             && let Some(span) = id.origin.span()
         {
             let diagnostic = Diagnostic::new(
@@ -54,7 +54,7 @@ fn missing_admin(deployment: &Deployment) -> Option<Diagnostic> {
     }
     let (what, command, subcommand) =
         if deployment.in_cluster() { ("cluster", "cluster", Some("meet")) } else { ("set", REPLICAOF, None) };
-    let mut users = deployment.users.iter().map(|user| deployment.permissions(user));
+    let mut users = deployment.users.iter().map(|user| user.permissions());
     if deployment.users.is_empty() || users.any(|user| user.enabled && user.root.allows(command, subcommand))
     {
         return None;
@@ -81,6 +81,6 @@ pub(crate) fn check_other_platform(deployment: &Deployment) -> Vec<Diagnostic> {
 
 /// The `myid` of each sentinel that has one.
 fn sentinel_ids(deployment: &Deployment) -> impl Iterator<Item = &Setting> {
-    let directives = deployment.nodes.iter().flat_map(|node| deployment.global_directives_for(node));
+    let directives = deployment.nodes.iter().flat_map(|node| node.config.sentinel_directives());
     directives.filter(|setting| setting.name == MYID)
 }

@@ -83,7 +83,7 @@ fn start_command(output: &RenderedDir<'_>, node: &AnyNode<'_>) -> Option<String>
         NodeKind::Memcached => return Some(format!("memcached $(cat {path})")),
     };
     // A server does not create its directory.
-    Some(match node.setting(DIR).and(text_setting(node.deployment, node.node, DIR)) {
+    Some(match node.setting(DIR).and(text_setting(node.node, DIR)) {
         Some(dir) => format!("mkdir -p {} && {command}", printable_word(&dir)),
         None => command,
     })

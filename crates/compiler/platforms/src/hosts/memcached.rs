@@ -55,7 +55,7 @@ fn render_conf(
         deployment: &comment_text(&deployment.name),
         node: &comment_text(&node.id.0),
         options: &debian_lines(args)?,
-        has_user: node.overrides.get(USER).is_some(),
+        has_user: node.config.setting(USER).is_some(),
     };
     renderer.render_template("memcached.conf.j2", data)
 }

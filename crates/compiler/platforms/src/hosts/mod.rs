@@ -58,7 +58,7 @@ impl Backend for Hosts {
         }
         let sysctl = sysctl::SysctlFiles::new(renderer.model);
         for node in &nodes(deployments) {
-            match node.config() {
+            match node.directives() {
                 Some(config) => unit::add(renderer, node, &config),
                 None => memcached::add(renderer, node.deployment, node.node),
             }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{AnyNode, Host, HostId, Model, Node, NodeId, ReadConfig};
+use cachewright_model::{AnyNode, Host, HostId, Model, Node, NodeId};
 use cachewright_render::memcached::option_value;
 use cachewright_render::{
     FileLocation, InstallPolicy, RenderErrorKind, Renderer, WORLD_READABLE_MODE, number_setting,
@@ -77,7 +77,7 @@ impl<'m> SysctlFiles<'m> {
             let name = node.deployment.name.as_str();
             let machine = needs.entry(model.machine_address(node.host())).or_default();
             // Only memcached has no config. It needs nothing but its backlog.
-            let Some(server) = node.config() else {
+            let Some(server) = node.directives() else {
                 machine.require_backlog(backlog(node.node), name);
                 continue;
             };

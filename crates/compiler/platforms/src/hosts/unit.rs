@@ -1,7 +1,7 @@
 //! systemd units of servers and sentinels.
 
 use cachewright_diagnostic::escape::comment_text;
-use cachewright_model::{AnyNode, EffectiveConfig, Model, ReadConfig, Service};
+use cachewright_model::{AnyNode, Model, ServerConfig, Service};
 use cachewright_render::handover::{holds_back_replicas, takes_role_back, unit_hands_over};
 use cachewright_render::{
     FileLocation, InstallPolicy, NodeLayout, RenderErrorKind, Renderer, UnitDirs, WORLD_READABLE_MODE,
@@ -82,7 +82,7 @@ pub(super) struct Privileges {
     pub(super) system_calls: Vec<&'static str>,
 }
 
-pub(super) fn add(renderer: &mut Renderer<'_>, node: &AnyNode<'_>, config: &EffectiveConfig<'_>) {
+pub(super) fn add(renderer: &mut Renderer<'_>, node: &AnyNode<'_>, config: &ServerConfig) {
     let layout = NodeLayout::new(renderer.model, node);
     let location = FileLocation { dir: &node.group_dir(), node: Some(node.id()), file: &layout.unit };
     match render_unit(renderer, node, config, &layout) {
@@ -94,7 +94,7 @@ pub(super) fn add(renderer: &mut Renderer<'_>, node: &AnyNode<'_>, config: &Effe
 fn render_unit(
     renderer: &Renderer<'_>,
     node: &AnyNode<'_>,
-    config: &EffectiveConfig<'_>,
+    config: &ServerConfig,
     layout: &NodeLayout,
 ) -> Result<String, RenderErrorKind> {
     let model = renderer.model;
@@ -109,7 +109,7 @@ fn render_unit(
     let engine = node.target().engine.title();
     let description = escape_value(&format!("{engine}{role} {what} on port {}", node.node.port))
         .map_err(|cause| RenderErrorKind::unrepresentable("the description", cause))?;
-    let bus_links = config.deployment.cluster_bus_connections();
+    let bus_links = node.set.cluster_bus_connections();
     let clients = number_setting(config, MAXCLIENTS).unwrap_or_default();
     let saves = saves_on_shutdown(config) && !is_sentinel;
     let script = |name| exec_word("install-dir", &format!("{}/{name}", layout.install_dir));
@@ -161,17 +161,16 @@ fn exec_word(setting: &str, word: &str) -> Result<String, RenderErrorKind> {
 }
 
 /// The name of the setting whose path cannot be written in the syntax of a unit.
-fn unrepresentable_path<'m>(config: &EffectiveConfig<'m>) -> &'m str {
+fn unrepresentable_path<'m>(config: &'m ServerConfig) -> &'m str {
     let is_unrepresentable = |name: &&str| {
         config.text(name).is_some_and(|text| text.starts_with('/') && write_path_list(&[text]).is_err())
     };
-    config.settings().map(|setting| setting.name.as_str()).find(is_unrepresentable).unwrap_or(DIR)
+    config.list().map(|setting| setting.name.as_str()).find(is_unrepresentable).unwrap_or(DIR)
 }
 
-fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
+fn privileges(server: &ServerConfig) -> Privileges {
     let ports = [PORT, TLS_PORT, CLUSTER_PORT].map(|name| number_setting(server, name).unwrap_or_default());
-    let modules =
-        server.deployment.target.build.modules != Modules::NONE || server.setting(LOADMODULE).is_some();
+    let modules = server.target.build.modules != Modules::NONE || server.setting(LOADMODULE).is_some();
     let mut system_calls = Vec::new();
     let cpu_lists = [AOF_REWRITE_CPULIST, BGSAVE_CPULIST, BIO_CPULIST, SERVER_CPULIST];
     if cpu_lists.iter().any(|name| server.setting(name).is_some()) {
@@ -189,13 +188,13 @@ fn privileges(server: &EffectiveConfig<'_>) -> Privileges {
 }
 
 /// Whether it writes a snapshot when it is stopped (`prepareForShutdown` in server.c).
-fn saves_on_shutdown(server: &EffectiveConfig<'_>) -> bool {
+fn saves_on_shutdown(server: &ServerConfig) -> bool {
     let on_sigterm = |word| server.has_flag(SHUTDOWN_ON_SIGTERM, word);
     on_sigterm("save") || (server.saves_snapshots() == Some(true) && !on_sigterm("nosave"))
 }
 
 /// A longer timeout than systemd's default, if the server may wait longer for its replicas.
-fn stop_timeout(server: &EffectiveConfig<'_>) -> Option<String> {
+fn stop_timeout(server: &ServerConfig) -> Option<String> {
     let wait = number_setting(server, SHUTDOWN_TIMEOUT)?;
     let needed = wait + STOP_MARGIN_SECONDS;
     if needed > DEFAULT_STOP_SECONDS { Some(needed.to_string()) } else { None }

@@ -77,7 +77,7 @@ pub(super) fn kubectl(model: &Model, files: &[Artifact]) -> Vec<String> {
     let own =
         format!("app.kubernetes.io/managed-by=cachewright,app.kubernetes.io/part-of={}", project_name(model));
     let clusters: BTreeSet<String> =
-        nodes.iter().filter(|node| node.deployment.in_cluster()).map(AnyNode::group_dir).collect();
+        nodes.iter().filter(|node| node.deployment.in_cluster()).map(|node| node.group_dir()).collect();
     // kubectl refuses a selector that matches none of the manifests.
     if nodes.iter().any(|node| !node.deployment.in_cluster()) {
         lines.push("# This stops what has left the spec, but no shard. Volumes stay:".to_owned());

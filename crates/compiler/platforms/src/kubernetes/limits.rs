@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Spanned};
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Deployment, Model, ReadConfig};
+use cachewright_model::{AnyNode, Deployment, Model};
 use cachewright_render::{required_files, secrets};
 use cachewright_servers::names::{AUTH_FILE, ENABLE_SASL, MAXMEMORY, PORT};
 use cachewright_servers::value::format_size_rounded;
@@ -178,7 +178,7 @@ fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
     if !deployment.is_server() {
         return None;
     }
-    let config = deployment.config_for(node.node);
+    let config = &node.node.config;
     let declared = node.container().and_then(|container| container.volume_size);
     let Some(size) = containers::volume_size(node) else {
         if !config.persists()? {
@@ -200,7 +200,7 @@ fn volume(node: &AnyNode<'_>) -> Option<Diagnostic> {
     if !writes_to_volume {
         return None;
     }
-    let span = declared.map_or_else(|| config.setting_or_node_span(MAXMEMORY), |size| size.span);
+    let span = declared.map_or_else(|| node.setting_or_node_span(MAXMEMORY), |size| size.span);
     let title = format!(
         "a volume of {} cannot hold two copies of the data of `{}`, which a save or a full sync needs",
         format_size_rounded(size),
@@ -289,7 +289,7 @@ fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {
 fn ports(deployment: &Deployment) -> Option<Diagnostic> {
     let first = deployment.nodes.first()?;
     let other = deployment.nodes.iter().find(|node| node.port != first.port)?;
-    let span = deployment.config_for(other).setting_or_node_span(PORT);
+    let span = other.setting_or_node_span(PORT);
     Some(unsupported(
         span,
         "on Kubernetes, the nodes of a deployment cannot have different ports: they share one Service",

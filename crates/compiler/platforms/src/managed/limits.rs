@@ -27,7 +27,7 @@ pub(crate) fn check(
     check_service: impl FnOnce(&Managed) -> Vec<Diagnostic>,
 ) -> Vec<Diagnostic> {
     let name = &deployment.name;
-    let title = deployment.platform().title();
+    let title = deployment.platform.title();
     if deployment.is_sentinel() {
         let help = format!("remove them; in a layer, write `sentinels.unset = [\"{}\"]`", name.value);
         return vec![unsupported(name.span, format!("{title} has no sentinels"), help)];
@@ -111,7 +111,7 @@ fn topology(deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
 fn backup(deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
     let Some(table) = &deployment.spec.backup else { return Vec::new() };
     let service = &managed.service.title;
-    if !deployment.platform().has(Property::Snapshots) {
+    if !deployment.platform.has(Property::Snapshots) {
         let title = format!("cachewright cannot set up backups on {service}");
         return vec![unsupported(
             table.span,
@@ -206,7 +206,7 @@ fn user(deployment: &Deployment, managed: &Managed, user: &User, limits: &UserLi
             "to rotate a password, add a second user",
         )
     }));
-    found.extend(user.passwords.iter().filter(|password| password.hashed).map(|password| {
+    found.extend(user.password_references().filter(|password| password.hashed).map(|password| {
         unsupported(
             password.span,
             format!("{title} does not accept the hash of a password"),

@@ -19,7 +19,7 @@ const MIN_CLOUD_DATASET_BYTES: u64 = (1 << 30) / 10 + 1;
 
 pub(super) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     let mut found = Vec::new();
-    let config = deployment.config_for(&deployment.nodes[0]);
+    let config = &deployment.nodes[0].config;
     // In Essentials, the plan has the size.
     let dataset = deployment.total_memory();
     if dataset.is_some_and(|bytes| bytes < MIN_CLOUD_DATASET_BYTES) && !deployment.is_essentials() {
@@ -41,11 +41,11 @@ pub(super) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     }
 
     let earlier = model.servers().take_while(|other| other.name != deployment.name);
-    let earlier: Vec<_> = earlier.filter(|other| other.platform() == deployment.platform()).collect();
-    for user in &deployment.users {
+    let earlier: Vec<_> = earlier.filter(|other| other.platform == deployment.platform).collect();
+    for user in deployment.users.iter() {
         let name = &user.name;
         if name.value == DEFAULT_USER {
-            let permissions = deployment.permissions(user);
+            let permissions = user.permissions();
             let is_restricted =
                 permissions.enabled && !(permissions.root.all_keys && permissions.root.has_all_commands());
             if is_restricted {
@@ -72,5 +72,5 @@ pub(super) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
 }
 
 fn have_same_passwords(a: &User, b: &User) -> bool {
-    a.passwords.iter().map(|password| &password.value).eq(b.passwords.iter().map(|password| &password.value))
+    a.passwords == b.passwords
 }

@@ -41,7 +41,7 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, deployments: &[&Deployment]) {
         });
         // The default user belongs to the database, and has no role.
         let users = deployment.users.iter().filter(|user| user.name.value != DEFAULT_USER);
-        for user in users.filter(|user| deployment.can_log_in(user)) {
+        for user in users.filter(|user| user.can_log_in()) {
             let rule = format!("{name}-{}", user.name.value);
             let text = rules_text(user, &explicit_rules(deployment, user));
             add(
@@ -99,8 +99,7 @@ fn database(deployment: &Deployment, managed: &Managed) -> (Value, Value) {
     }
     // The fields so far are in both bodies. Each of the others goes into only one.
     let mut update = create.clone();
-    update["enableDefaultUser"] =
-        deployment.user(DEFAULT_USER).is_none_or(|user| deployment.can_log_in(user)).into();
+    update["enableDefaultUser"] = deployment.user(DEFAULT_USER).is_none_or(|user| user.can_log_in()).into();
     create["redisVersion"] = managed.version.version.to_string().into();
     let modules = requested_modules(deployment, managed);
     // An Essentials database has all modules, and refuses a list of them.

@@ -1,7 +1,7 @@
 //! Reports the parts of a deployment that a `RedisEnterpriseDatabase` resource cannot express.
 
 use cachewright_diagnostic::{Diagnostic, Fact};
-use cachewright_model::{Deployment, Managed, Model, ReadConfig};
+use cachewright_model::{Deployment, Managed, Model};
 use cachewright_servers::names::MAXMEMORY;
 use cachewright_servers::value::format_size;
 
@@ -15,7 +15,7 @@ pub(super) const USERS: UserLimits =
 
 pub(super) fn check(model: &Model, deployment: &Deployment, managed: &Managed) -> Vec<Diagnostic> {
     let mut found = Vec::new();
-    let config = deployment.config_for(&deployment.nodes[0]);
+    let config = &deployment.nodes[0].config;
     let span = config.span(MAXMEMORY).unwrap_or(deployment.name.span);
     let size = megabytes(deployment, managed);
     let processes = (managed.shards * (1 + managed.replicas)) as u64;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::spec::ArtifactEngine;
-use cachewright_model::{Deployment, Host, Model, Monitor, NodeId, Setting, SettingValue, Topology};
+use cachewright_model::{ConfigValue, Deployment, Host, Model, Monitor, NodeId, Setting, Topology};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::{DIR, TLS_PORT};
 use cachewright_servers::value::Value;
@@ -135,7 +135,7 @@ fn node_data(model: &Model, deployment: &Deployment, record: &DeploymentData, in
         version: record.version.clone(),
         topology: record.topology,
         host: HostData::from(model.host(node.host)),
-        port: deployment.first_port(node),
+        port: node.first_port(),
         tls: None,
         role: None,
         primary: None,
@@ -147,13 +147,13 @@ fn node_data(model: &Model, deployment: &Deployment, record: &DeploymentData, in
     };
     let is_server = deployment.is_server();
     // As in redis.conf, leave out what a server maintains itself, such as `replicaof`.
-    let settings = deployment.settings(node).filter(|setting| !(is_server && is_server_managed(setting)));
-    for setting in settings.chain(deployment.global_directives_for(node)) {
+    let settings = node.config.list().filter(|setting| !(is_server && is_server_managed(setting)));
+    for setting in settings.chain(node.config.sentinel_directives()) {
         fill_setting(&mut data, setting, deployment.target.versions.last);
     }
     data.data_dir = data.settings.get(DIR).cloned();
     data.tls = deployment.tls.map(|tls| TlsData {
-        port: deployment.setting(node, TLS_PORT).and_then(Setting::port).unwrap_or(node.port),
+        port: node.config.setting(TLS_PORT).and_then(Setting::port).unwrap_or(node.port),
         plain_too: tls.has_plain_port,
         replication: tls.replication,
         cluster_bus: tls.cluster_bus,
@@ -179,18 +179,19 @@ fn fill_setting(node: &mut NodeData, setting: &Setting, version: Version) {
         None => value.to_string().into_bytes(),
     };
     let text = match &setting.value {
-        SettingValue::Secret(reference) => {
+        ConfigValue::Secret { reference: Some(reference), .. } => {
             node.secrets.insert(setting.name.clone(), reference.to_string());
             return;
         }
         // Literal values of secret settings are never passed to templates.
         _ if setting.is_secret() => return,
-        SettingValue::Value(value) => printed(value),
-        SettingValue::Values(values) => values.iter().map(printed).collect::<Vec<_>>().join(&b'\n'),
-        SettingValue::Lines(lines) => {
+        value if setting.words.is_empty() => {
+            value.lines().iter().map(printed).collect::<Vec<_>>().join(&b'\n')
+        }
+        _ => {
             // A memcached flag has no argument.
             let line = |args: &Vec<String>| if args.is_empty() { "yes".to_owned() } else { args.join(" ") };
-            lines.iter().map(line).collect::<Vec<_>>().join("\n").into_bytes()
+            setting.words.iter().map(line).collect::<Vec<_>>().join("\n").into_bytes()
         }
     };
     node.settings.insert(setting.name.clone(), String::from_utf8_lossy_owned(text));

@@ -213,7 +213,7 @@ pub(super) fn compare_dir<'a>(
             let needs_install = model
                 .deployments
                 .iter()
-                .any(|found| found.dir_name() == deployment && found.platform().has_hosts());
+                .any(|found| found.dir_name() == deployment && found.platform.has_hosts());
             comparison.version_changes.push(VersionChange {
                 deployment,
                 old: old.clone(),

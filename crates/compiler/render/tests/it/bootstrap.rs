@@ -3,12 +3,11 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostics, Span};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{
-    Checked, Derivation, Model, Origin, Setting, SettingValue, Settings, Shard, ShardId, SlotRange, Slots,
+    Checked, ConfigValue, Derivation, Model, Origin, Setting, Settings, Shard, ShardId, SlotRange, Slots,
     Topology, spec,
 };
 use cachewright_platforms::render_all;
@@ -49,15 +48,19 @@ fn oddest_password(server: &Server) -> &'static str {
     if mangles_quotes { PLAIN_PASSWORD } else { PASSWORD }
 }
 
-fn insert_setting(settings: &mut Settings, engine: Engine, name: &str, value: SettingValue) {
+fn insert_setting(settings: &mut Settings, engine: Engine, name: &str, value: ConfigValue) {
     settings.set(Setting {
         name: name.to_owned(),
         directive: catalog::directive(engine, name),
         value,
         origin: Origin::Derived(Derivation::Topology, Span::default()),
         value_span: None,
-        line_spans: Vec::new(),
-        overridden: Vec::new(),
+        line_spans: Box::default(),
+        overridden: Box::default(),
+        last_line: None,
+        words: Box::default(),
+        is_confidential: false,
+        is_placeholder: false,
     });
 }
 
@@ -98,27 +101,32 @@ impl<'s> FleetBuilder<'s> {
             node.port = launch.port_number();
             let dir = launch.dir().display().to_string();
             insert_setting(
-                &mut node.overrides,
+                &mut node.config.settings.own,
                 engine,
                 "port",
-                SettingValue::Value(Value::Integer(launch.port_number().into())),
+                ConfigValue::Known(Value::Integer(launch.port_number().into())),
             );
-            insert_setting(&mut node.overrides, engine, "dir", SettingValue::Value(Value::Text(dir.into())));
+            insert_setting(
+                &mut node.config.settings.own,
+                engine,
+                "dir",
+                ConfigValue::Known(Value::Text(dir.into())),
+            );
         }
         let mut builder = FleetBuilder { server, engine, password, launches, model };
         if password.is_some() {
-            let secret = || SettingValue::Secret(SecretRef::Env("PASSWORD".into()));
+            let secret = || ConfigValue::from_reference(SecretRef::Env("PASSWORD".into()));
             builder.set_shared("requirepass", secret());
             builder.set_shared(if engine == Engine::Valkey { "primaryauth" } else { "masterauth" }, secret());
         }
         builder
     }
 
-    fn set_shared(&mut self, name: &str, value: SettingValue) {
+    fn set_shared(&mut self, name: &str, value: ConfigValue) {
         let fleet = &mut self.model.deployments[0];
         let mut shared = Settings::clone(&fleet.shared_settings);
         insert_setting(&mut shared, self.engine, name, value);
-        fleet.shared_settings = Arc::new(shared);
+        fleet.share_settings(shared);
     }
 
     /// Renders everything and starts every node with its own file.
@@ -220,7 +228,7 @@ impl Fleet {
 /// to test ranges and single slots.
 fn cluster(server: &'static Server, password: Option<&'static str>) -> Fleet {
     let mut builder = FleetBuilder::new(server, password, NODES, "cluster-node-timeout = 5000");
-    builder.set_shared("cluster-enabled", SettingValue::Value(Value::Bool(true)));
+    builder.set_shared("cluster-enabled", ConfigValue::Known(Value::Bool(true)));
     let slots = |list: &[(u16, u16)]| {
         Slots(list.iter().map(|(first, last)| SlotRange { first: *first, last: *last }).collect())
     };

@@ -1,12 +1,13 @@
 //! Renders every example and every starter spec for every available server: the server starts with the files, and
 //! then matches the spec.
 
+use cachewright_model::Setting;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::SocketAddrV4;
 use std::path::{Path, PathBuf};
 
-use cachewright_model::{Deployment, Model, SettingValue, Topology, User};
+use cachewright_model::{Deployment, Model, Topology, User};
 use cachewright_servers::catalog;
 use cachewright_servers::text::acl::{AclRule, write_rule};
 use cachewright_test_fleets::compare;
@@ -241,9 +242,9 @@ fn start_and_compare_nodes(fleet: &LocalFleet, server: &Server, stats: &mut Stat
     for set in fleet.model.sentinel_sets() {
         for node in set.nodes.iter().take(max_nodes) {
             let launch = fleet.launch_sentinel(server, set, node);
-            let password = set.setting(node, "requirepass").map(|setting| &setting.value);
+            let password = node.config.setting("requirepass").and_then(Setting::secret);
             let launch = match (password, &fleet.passwords) {
-                (Some(SettingValue::Secret(secret)), Some(all)) => launch.login(None, &all.value(secret)),
+                (Some(secret), Some(all)) => launch.login(None, &all.value(secret)),
                 _ => launch,
             };
             let sentinel = launch.start();
@@ -274,7 +275,7 @@ fn compare_users(instance: &RunningServer, deployment: &Deployment, passwords: &
     let listed = acl_list(instance);
     let names: BTreeSet<&str> = deployment.users.iter().map(|user| user.name.value.as_str()).collect();
     assert_eq!(listed.keys().map(String::as_str).collect::<BTreeSet<_>>(), names, "{server}");
-    for user in &deployment.users {
+    for user in deployment.users.iter() {
         let name = &user.name.value;
         let expected = expected_user(instance, user, passwords);
         if server.version < Version(7, 0, 0) {
@@ -283,7 +284,7 @@ fn compare_users(instance: &RunningServer, deployment: &Deployment, passwords: &
         } else {
             assert_eq!(listed[name], expected, "{server}, user {name}");
         }
-        for password in &user.passwords {
+        for password in user.password_references() {
             let login = format!("{name}: {:?}", password.value);
             let reply = instance.try_command(&["AUTH", name, &passwords.value(&password.value.secret)]);
             assert_eq!(reply.is_ok(), user.rules[0].value == AclRule::On, "{server}, {login}: {reply:?}");
@@ -332,7 +333,7 @@ fn expected_user(instance: &RunningServer, user: &User, passwords: &Passwords) -
     for rule in &user.rules {
         command.arg(write_rule(&rule.value).unwrap());
     }
-    for password in &user.passwords {
+    for password in user.password_references() {
         command.arg(format!(">{}", passwords.value(&password.value.secret)));
     }
     command.query::<()>(&mut instance.connect().unwrap()).unwrap();
@@ -354,7 +355,7 @@ fn compare_monitors(sentinel: &RunningServer, fleet: &LocalFleet, set: &Deployme
             ("quorum".to_owned(), monitor.quorum.value.to_string()),
         ];
         for setting in monitor.settings.list() {
-            if let [line] = setting.lines()
+            if let [line] = &*setting.words
                 && let [value] = line.as_slice()
             {
                 expected.push((setting.name.clone(), value.clone()));
@@ -384,7 +385,7 @@ fn start_memcached(fleet: &LocalFleet, server: &Server, deployment: &Deployment,
         let lines = instance.memcached_command("stats settings");
         let shown: BTreeMap<&str, &str> =
             lines.iter().filter_map(|line| line.strip_prefix("STAT ")?.split_once(' ')).collect();
-        for (name, value) in node.overrides.arguments() {
+        for (name, value) in node.config.settings.own.arguments() {
             let facts = catalog::memcached::option(name).and_then(|known| known.at(version));
             let Some(stat) = facts.and_then(|facts| facts.stat) else { continue };
             let Some(expected) = expected_stat_value(name, value) else { continue };

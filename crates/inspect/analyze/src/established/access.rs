@@ -6,8 +6,8 @@ use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::quoted_list;
 use cachewright_live::NodeState;
 use cachewright_model::access::is_harmless;
-use cachewright_model::users::{Account, DEFAULT_USER, UsersOrigin};
-use cachewright_model::{ReadConfig, ServerConfig, is_loopback};
+use cachewright_model::users::{DEFAULT_USER, User, UsersOrigin};
+use cachewright_model::{ServerConfig, is_loopback};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{BIND, PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS};
 use cachewright_servers::value::Value;
@@ -38,7 +38,7 @@ pub(super) fn answer(set: &MeasuredSet<'_>) -> Access {
     let configs = set.nodes.iter().filter_map(|node| node.last_reading.state.config().ok());
     let accounts = configs.flat_map(|config| config.users.iter());
     let users: BTreeSet<String> = accounts
-        .filter(|(_, account)| account.is_ok_and(Account::can_log_in))
+        .filter(|(_, account)| account.is_ok_and(User::can_log_in))
         .map(|(name, _)| name.to_owned())
         .collect();
 
@@ -75,7 +75,7 @@ fn node_entry(node: &MeasuredNode<'_>) -> (Entry, String) {
         return (Entry::Anyone, "anyone who can connect gets in without a password".to_owned());
     }
     // A user without a password does not count if its commands are harmless.
-    let is_open = |account: &Account| account.is_open() && !is_harmless(&account.permissions);
+    let is_open = |account: &User| account.is_open() && !is_harmless(account.permissions());
     let mut open: Vec<&str> =
         config.users.iter().filter(|(_, account)| account.is_ok_and(is_open)).map(|(name, _)| name).collect();
     if config.users.origin == UsersOrigin::NoAcl || config.users.incomplete_reason().is_some() {

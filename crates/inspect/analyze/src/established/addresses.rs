@@ -5,7 +5,6 @@
 
 use cachewright_lint::failover::{Condition, Doubt, Obstacle, all, whichever};
 use cachewright_live::{Address, Monitored};
-use cachewright_model::ReadConfig;
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
 
 use crate::node::NameCheck;

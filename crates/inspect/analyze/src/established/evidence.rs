@@ -22,7 +22,7 @@ use cachewright_live::{
     Address, ClusterHealth, ClusterNode, ClusterNodes, Instance, Link, ListedReplica, Monitored, Observed,
     refused_writes_once_promoted,
 };
-use cachewright_model::{NodeKind, ReadConfig, SettingKey, Topology, sentinels_dir};
+use cachewright_model::{NodeKind, SettingKey, Topology, sentinels_dir};
 use cachewright_servers::catalog::{self, Version};
 use cachewright_servers::names::{
     CLUSTER_SLOT_STATS_ENABLED, RDB_VERSION_CHECK, REPLICA_ANNOUNCED, REPLICA_PRIORITY, RESOLVE_HOSTNAMES,

@@ -12,8 +12,8 @@ use cachewright_lint::failover::{
     whichever, works_with_keys,
 };
 use cachewright_live::RequestError;
-use cachewright_model::users::{Account, DEFAULT_USER, Users};
-use cachewright_model::{ConfigValue, ReadConfig, Setting, SettingKey};
+use cachewright_model::users::{DEFAULT_USER, User, Users};
+use cachewright_model::{ConfigValue, Setting, SettingKey};
 use cachewright_servers::catalog::{Engine, sentinel};
 use cachewright_servers::names::{
     MASTERAUTH, MASTERUSER, MIN_REPLICAS_TO_WRITE, RENAME_COMMAND, SENTINEL_USER,
@@ -36,11 +36,11 @@ fn users<'n>(server: &'n MeasuredNode<'_>) -> Result<&'n Users, Doubt> {
 }
 
 /// `None` if the user does not exist on `server`, or if the users are unknown.
-fn find_user<'n>(server: &'n MeasuredNode<'_>, name: &str) -> Option<&'n Account> {
+fn find_user<'n>(server: &'n MeasuredNode<'_>, name: &str) -> Option<&'n User> {
     users(server).ok()?.get(name)
 }
 
-fn is_writer(account: &Account) -> bool {
+fn is_writer(account: &User) -> bool {
     works_with_keys(account, "write")
 }
 
@@ -97,7 +97,7 @@ pub(super) fn replica_logs_in(
     source: &MeasuredNode<'_>,
 ) -> Condition {
     let config = replica.settings()?;
-    let secret = config.setting(MASTERAUTH).value;
+    let secret = config.in_effect(MASTERAUTH).value;
     if matches!(secret, ConfigValue::Unknown(_)) {
         return Err(Doubt::Unseen(format!("the `masterauth` of {} could not be read", replica.full_name())));
     }
@@ -130,9 +130,9 @@ fn may_replicate_as(
     set: &MeasuredSet<'_>,
     source: &MeasuredNode<'_>,
     name: &str,
-    account: &Account,
+    account: &User,
 ) -> Condition {
-    let may_send = |command: &str| account.permissions.allows(command, None);
+    let may_send = |command: &str| account.permissions().allows(command, None);
     let exists =
         |command: &str| source.peer_access.missing_commands.iter().flatten().all(|name| *name != command);
     // Without `REPLCONF`, it gets the data, but its primary gets no acknowledgements. Only `min-replicas-to-write`
@@ -143,7 +143,7 @@ fn may_replicate_as(
     }
     // Without `PSYNC`, it falls back to `SYNC`. On Redis 8.0, that got no further writes in 2 of 8 tries.
     let may_work = may_send("psync") || may_send("sync");
-    let denied = PeerTask::Replicate.denied_commands(&account.permissions);
+    let denied = PeerTask::Replicate.denied_commands(account.permissions());
     let permitted = has_permissions(set, source, name, &denied)
         .map_err(|doubt| if may_work { doubt.uncertain() } else { doubt });
     all([permitted, has_commands(set, source, PeerTask::Replicate)])
@@ -181,8 +181,8 @@ fn as_unknown_user(outcomes: Vec<Condition>, permission: &str) -> Condition {
     whichever(outcomes)
 }
 
-fn may_monitor(account: &Account) -> bool {
-    account.can_log_in() && PeerTask::Monitor.denied_commands(&account.permissions).is_empty()
+fn may_monitor(account: &User) -> bool {
+    account.can_log_in() && PeerTask::Monitor.denied_commands(account.permissions()).is_empty()
 }
 
 /// Whether a sentinel that logs in as `user` could do `task` on `server`.
@@ -199,7 +199,7 @@ fn sentinel_may_as(
         return Err(Obstacle::new(set.index_of(server), ObstacleKind::PeerLogin, reason, help).possible());
     };
     all([
-        has_permissions(set, server, user, &task.denied_commands(&account.permissions)),
+        has_permissions(set, server, user, &task.denied_commands(account.permissions())),
         has_password_of_peers(set, server, user, account),
     ])
 }
@@ -227,12 +227,12 @@ fn has_password_of_peers(
     set: &MeasuredSet<'_>,
     server: &MeasuredNode<'_>,
     name: &str,
-    account: &Account,
+    account: &User,
 ) -> Condition {
     let Some(other) = set.nodes.iter().find(|other| has_other_passwords(other, name, account)) else {
         return Ok(());
     };
-    if account.permissions.nopass {
+    if account.permissions().nopass {
         return Ok(());
     }
     let reason = format!(
@@ -253,7 +253,7 @@ fn has_password_of_peers(
 }
 
 /// Whether the user `name` exists on `server`, but has none of the passwords of `account` there.
-fn has_other_passwords(server: &MeasuredNode<'_>, name: &str, account: &Account) -> bool {
+fn has_other_passwords(server: &MeasuredNode<'_>, name: &str, account: &User) -> bool {
     let Some(theirs) = find_user(server, name) else { return false };
     !account.passwords.iter().any(|password| theirs.passwords.contains(password))
 }
@@ -276,8 +276,8 @@ fn has_permissions(
         quoted_list(&rules)
     );
 
-    let lacks_them = |account: &Account| {
-        denied.iter().any(|command| !account.permissions.allows(command.name, command.sub))
+    let lacks_them = |account: &User| {
+        denied.iter().any(|command| !account.permissions().allows(command.name, command.sub))
     };
     let accounts = set.nodes.iter().filter_map(|node| Some((node, find_user(node, user)?)));
     let affected: Vec<_> = accounts.filter(|(_, account)| lacks_them(account)).collect();
@@ -353,7 +353,7 @@ pub(super) fn sentinel_may_ask(
     let may_ask_as = |name: &str| {
         // After a failed login, a sentinel goes on as the default user.
         let name = if users.get(name).is_some() { name } else { DEFAULT_USER };
-        let denied = users.get(name).map(|account| PeerTask::Vote.denied_commands(&account.permissions));
+        let denied = users.get(name).map(|account| PeerTask::Vote.denied_commands(account.permissions()));
         let Some(command) = denied.as_ref().and_then(|denied| denied.first()) else { return Ok(()) };
         let reason = format!(
             "on {}, the user `{name}` of the other sentinels lacks `{}`",
@@ -369,8 +369,8 @@ pub(super) fn sentinel_may_ask(
     }
     // Only an admin sees `sentinel-user`, so the spec has to say who it is.
     if let Some(declared) = candidate.spec_node {
-        let mut directives = declared.deployment.global_directives_for(declared.node).into_iter();
-        let name = directives.find(|setting| setting.name == SENTINEL_USER).and_then(Setting::first_arg);
+        let mut directives = declared.node.config.sentinel_directives();
+        let name = directives.find(|setting| setting.name == SENTINEL_USER).and_then(Setting::first_word);
         return may_ask_as(name.unwrap_or(DEFAULT_USER));
     }
     as_unknown_user(users.iter().map(|(name, _)| may_ask_as(name)).collect(), "+sentinel|config")

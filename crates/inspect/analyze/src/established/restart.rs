@@ -1,7 +1,6 @@
 //! What a restart of a set's primaries would keep. Their replicas copy whatever they come back with.
 
 use cachewright_diagnostic::pluralize;
-use cachewright_model::ReadConfig;
 use cachewright_servers::names::{APPENDFSYNC, MEMORY_FILE, PRELOAD_FILE, SHUTDOWN_ON_SIGTERM};
 
 use crate::{MeasuredNode, MeasuredSet};

@@ -3,7 +3,6 @@
 use cachewright_diagnostic::Diagnostic;
 use cachewright_lint::failover::{Condition, whichever};
 use cachewright_live::{Address, ServerState};
-use cachewright_model::ReadConfig;
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::CLUSTER_SLOT_STATS_ENABLED;
 

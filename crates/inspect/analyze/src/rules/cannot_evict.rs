@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_live::out_of_memory_advice;
-use cachewright_model::SettingValue;
+use cachewright_model::ConfigValue;
 use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
 use super::{ceil_megabytes, rule};
@@ -55,7 +55,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
 /// The `maxmemory-policy` in the spec.
 fn declared_policy<'n>(node: &'n MeasuredNode<'_>) -> Option<&'n str> {
     match &node.spec_node?.setting(MAXMEMORY_POLICY)?.value {
-        SettingValue::Value(value) => value.as_enum(),
+        ConfigValue::Known(value) => value.as_enum(),
         _ => None,
     }
 }

@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::ReadConfig;
 use cachewright_servers::names::{DBFILENAME, DIR};
 
 use super::rule;

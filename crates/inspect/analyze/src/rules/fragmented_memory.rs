@@ -1,7 +1,6 @@
 //! Detects a resident set much larger than the data, unless active defragmentation is already on.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::ReadConfig;
 use cachewright_servers::names::ACTIVEDEFRAG;
 use cachewright_servers::value::format_bytes;
 

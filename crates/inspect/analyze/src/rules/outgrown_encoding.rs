@@ -2,7 +2,6 @@
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_live::KeyType;
-use cachewright_model::ReadConfig;
 use cachewright_servers::names::{HASH_MAX_ZIPLIST_ENTRIES, ZSET_MAX_ZIPLIST_ENTRIES};
 
 use super::rule;

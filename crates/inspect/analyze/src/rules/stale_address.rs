@@ -3,7 +3,7 @@
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::{Diagnostic, Help};
 use cachewright_live::{Address, ClusterNodes, Observed};
-use cachewright_model::{ReadConfig, ServerConfig};
+use cachewright_model::ServerConfig;
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT};
 
 use super::rule;

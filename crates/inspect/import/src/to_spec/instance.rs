@@ -2,8 +2,10 @@
 //!
 //! A setting or user is *withheld* if it must not be copied, for example because it is invalid or may be confidential.
 
+use cachewright_model::ServerSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::Arc;
 
 use cachewright_diagnostic::{Provenance, Sources, Span};
 use cachewright_live::Monitored;
@@ -12,7 +14,7 @@ use cachewright_model::runtime::PortScope;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::spec::{HostPort, Platform};
 use cachewright_model::users::compare_users;
-use cachewright_model::{ConfigValue, Deployment, ReadConfig, ServerConfig, SettingKey, User};
+use cachewright_model::{ConfigValue, ServerConfig, SettingKey, User};
 use cachewright_scan::existing::{ImportedSecrets, Lowered, Restriction, read_server, restrict};
 use cachewright_scan::existing::{LineKey, ReadLines, Refusal};
 use cachewright_scan::{ConfigKind, ExistingServer};
@@ -46,7 +48,7 @@ pub(crate) struct ImportedInstance<'s> {
     /// The input lines that decide each setting and user, and the lines that have no effect.
     pub lines: ReadLines,
     /// The server as `check` sees it. Its users have references in place of their passwords.
-    pub deployment: Deployment,
+    pub set: ServerSet,
     /// The image that loads modules for it.
     pub(super) module_image: Option<String>,
     /// What must not be copied into the spec, and why.
@@ -78,21 +80,23 @@ impl<'s> ImportedInstance<'s> {
         secrets: &mut ImportedSecrets,
     ) -> Self {
         secrets.begin_server(server);
-        let Lowered { mut model, mut config, lines, .. } =
-            read_server(server, server.kind, &target, sources, secrets);
+        let lowered = read_server(server, server.kind, &target, sources, secrets);
+        let mut config = lowered.config();
+        let Lowered { mut set, lines, .. } = lowered;
         let mut endpoint = server.endpoint(&config);
         if server.kind == ConfigKind::Sentinel && endpoint.monitored.is_empty() {
             // The sentinel has no readable `sentinel monitor`, but may still be matched with the server in its pod.
-            let named = config.entries().find_map(|(key, _)| key.primary());
+            let named = config.entries().find_map(|(key, _)| key.primary().map(str::to_owned));
             let usual = (!server.unknowns.is_empty()).then_some(USUAL_MASTER_NAME);
-            endpoint.unlocated_primary = named.or(usual).map(str::to_owned);
+            endpoint.unlocated_primary = named.or(usual.map(str::to_owned));
         }
         let withheld = withheld(&lines, &restrict(&mut config, &lines, sources));
-        let mut deployment = model.deployments.pop().expect("the last deployment is the server itself");
         // A line may have the hash of a password that the input also shows in plain text. The variable holds the plain one.
-        for password in deployment.users.iter_mut().flat_map(|user| &mut user.passwords) {
-            if secrets.is_unhashed(&password.value.secret) {
-                password.value.hashed = false;
+        for password in Arc::make_mut(&mut set.users).iter_mut().flat_map(|user| &mut user.passwords) {
+            if let Some(reference) = &mut password.reference
+                && secrets.is_unhashed(&reference.secret)
+            {
+                reference.hashed = false;
             }
         }
         ImportedInstance {
@@ -100,7 +104,7 @@ impl<'s> ImportedInstance<'s> {
             endpoint,
             platform: Platform::default(),
             port: port(&config),
-            deployment,
+            set,
             module_image: module_image(server, sources),
             withheld_words: withheld_words(server, sources),
             server,
@@ -133,12 +137,12 @@ impl<'s> ImportedInstance<'s> {
             Some(words) => lines_value(&self.target, key, words),
             None => setting_value(&self.target, key, &entry.value)?,
         };
-        Some(RawNode { value, span: entry.origin.span().unwrap_or_default() })
+        Some(RawNode { value, span: entry.place().unwrap_or_default() })
     }
 
     /// The users that the spec may have. Empty if it declares none.
     pub(crate) fn users(&self) -> impl Iterator<Item = &User> {
-        let users = self.deployment.users.iter();
+        let users = self.set.users.iter();
         users.filter(|user| !self.withheld.contains_key(&LineKey::User(user.name.value.clone())))
     }
 
@@ -175,7 +179,7 @@ impl<'s> ImportedInstance<'s> {
             if key.name() == MONITOR {
                 // The words are `HOST PORT QUORUM`.
                 quorum = entry.value.words().get(2).and_then(|quorum| quorum.parse().ok());
-            } else if let Some(RawNode { value, span }) = self.spec_value(key) {
+            } else if let Some(RawNode { value, span }) = self.spec_value(&key) {
                 settings.set(key.name_in(&self.target), value, span);
             }
         }
@@ -270,7 +274,7 @@ impl<'s> ImportedInstance<'s> {
     pub(super) fn proven_password(&self, name: &str, primary: &ImportedInstance<'_>) -> Option<RawNode> {
         let monitored = self.server.live.as_ref()?.observed.monitor(name)?;
         // A primary that answers `PING` with `NOAUTH` counts as down (`sentinelPingReplyCallback` in sentinel.c).
-        if !monitored.primary.is_reachable() || !primary.deployment.users.is_empty() {
+        if !monitored.primary.is_reachable() || !primary.set.users.is_empty() {
             return None;
         }
         let key = SettingKey::setting(&primary.target, REQUIREPASS);
@@ -284,8 +288,8 @@ impl<'s> ImportedInstance<'s> {
         self.endpoint.monitored.iter().any(|(name, address)| {
             let Some(index) = resolver.resolve(&self.endpoint, address) else { return true };
             let primary = &instances[index];
-            let has_login = primary.config.setting(REQUIREPASS).value != ConfigValue::Unset
-                || !primary.deployment.users.is_empty();
+            let has_login = primary.config.in_effect(REQUIREPASS).value != ConfigValue::Unset
+                || !primary.set.users.is_empty();
             has_login && self.proven_password(name, primary).is_none()
         })
     }

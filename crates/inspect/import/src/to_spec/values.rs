@@ -106,7 +106,7 @@ pub(crate) fn user_record(user: &User) -> RawTable {
     if !is_enabled {
         record.set("enabled", RawValue::Bool(false), span);
     }
-    if let Some(password) = password_value(&user.passwords) {
+    if let Some(password) = password_value(user.password_references()) {
         record.set("password", password, span);
     }
     if !rules.is_empty() {
@@ -116,8 +116,10 @@ pub(crate) fn user_record(user: &User) -> RawTable {
 }
 
 /// The value of a user's `password`, which is only a list for several passwords.
-pub(crate) fn password_value(passwords: &[Spanned<UserPassword>]) -> Option<RawValue> {
-    let nodes = passwords.iter().map(|password| password_node(&password.value, password.span));
+pub(crate) fn password_value<'p>(
+    passwords: impl Iterator<Item = Spanned<&'p UserPassword>>,
+) -> Option<RawValue> {
+    let nodes = passwords.map(|password| password_node(password.value, password.span));
     let mut nodes: Vec<RawNode> = nodes.collect();
     if nodes.len() > 1 { Some(RawValue::List(nodes)) } else { Some(nodes.pop()?.value) }
 }

@@ -160,6 +160,7 @@ impl StandIns {
             primary_password_variable: _,
             operator_users_note: _,
             is_managed: _,
+            is_partly_read: _,
             is_namespace_assumed: _,
             has_only_shared_addresses: _,
             workload: _,

@@ -7,14 +7,13 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{Provenance, Sources};
 use cachewright_model::spec::secrets::{is_number_or_boolean, is_tuning, may_hold_secret};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, NodeKind, ReadConfig, ServerConfig, SettingKey, UnknownScope, UnknownValue,
-    ValueOrigin,
+    ConfigValue, NodeKind, Origin, ServerConfig, Setting, SettingKey, UnknownScope, UnknownValue,
 };
 use cachewright_servers::catalog::{Modules, Target};
 use cachewright_servers::names::{DIR, INCLUDE, LOADMODULE, RENAME_COMMAND, SAVE};
 use cachewright_servers::value::{SavePoint, Value};
 
-use super::lower::{Lowered, read_server};
+use super::lower::read_server;
 use super::{DecidingLines, LineKey, ReadLines};
 use crate::ExistingServer;
 use crate::existing::ImportedSecrets;
@@ -34,8 +33,9 @@ pub enum Restriction {
 /// data directory as an absolute path.
 pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: Target) -> ServerConfig {
     let mut secrets = ImportedSecrets::default().for_sources(sources);
-    let Lowered { mut config, lines, .. } = read_server(server, server.kind, &target, sources, &mut secrets);
-    let restrictions = restrict(&mut config, &lines, sources);
+    let lowered = read_server(server, server.kind, &target, sources, &mut secrets);
+    let mut config = lowered.config();
+    let restrictions = restrict(&mut config, &lowered.lines, sources);
     remove_secret_references(&mut config, sources);
 
     // If all included files were read, their lines replace the `include` lines.
@@ -46,11 +46,7 @@ pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: 
         // As (seconds, changes): the same as `save 3600 1 300 100 60 10000`.
         let points =
             [(3600, 1), (300, 100), (60, 10_000)].map(|(seconds, changes)| SavePoint { seconds, changes });
-        config.set(
-            SettingKey::setting(&target, SAVE),
-            vec![Value::Save(points.into())],
-            ValueOrigin::Default,
-        );
+        config.set(&SettingKey::setting(&target, SAVE), vec![Value::Save(points.into())], Origin::Default);
     }
 
     let key = SettingKey::setting(&target, DIR);
@@ -59,8 +55,8 @@ pub(super) fn server_config(sources: &Sources, server: &ExistingServer, target: 
         && let Some(dir) = absolute_dir(server, &config)
     {
         let is_public = server.is_public(&dir);
-        let span = config.get(&key).origin.span();
-        config.set(key.clone(), vec![Value::Text(dir.into())], ValueOrigin::Written(span));
+        let span = config.get(&key).place();
+        config.set(&key, vec![Value::Text(dir.into())], Origin::Written(span));
         if !is_public {
             config.mark_confidential(&key);
         }
@@ -78,9 +74,14 @@ fn remove_secret_references(config: &mut ServerConfig, sources: &Sources) {
                 .span()
                 .is_some_and(|span| sources.mapped(sources.line_span(span)).has(Provenance::Unknown));
             let value = ConfigValue::Secret { reference: None, value: value.clone() };
-            config.insert(key.clone(), ConfigEntry { value, is_placeholder, ..entry.clone() });
+            config.insert(&key, Setting { value, is_placeholder, ..entry.clone() });
         }
     }
+    config.users = config.users.map(|user| {
+        let mut user = user.clone();
+        user.passwords.iter_mut().for_each(|password| password.reference = None);
+        user
+    });
 }
 
 /// Redis 6.0 only keeps its built-in save points if it starts without any file or argument (`main`, server.c).
@@ -92,7 +93,7 @@ fn keeps_builtin_save_points(server: &ExistingServer, config: &ServerConfig) -> 
     has_no_arguments
         && config.kind == NodeKind::Server
         && config.saves_snapshots() == Some(false)
-        && config.setting(SAVE).origin == ValueOrigin::Default
+        && config.in_effect(SAVE).origin == Origin::Default
 }
 
 /// The absolute path of a data directory that is written as a relative one. A server changes its working directory at
@@ -173,7 +174,7 @@ fn mark(
         name if name == LOADMODULE || !is_in_catalog => has_confidential_text,
         _ => matches!(restriction, Some(Restriction::Confidential | Restriction::MayBeSecret)),
     };
-    config.insert(key.clone(), entry);
+    config.insert(key, entry);
 }
 
 /// Whether a setting that takes no secret has text that was marked as one, as in `save 1 1 requirepass X`.

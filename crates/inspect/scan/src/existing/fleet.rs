@@ -5,13 +5,14 @@
 //! `ModelBuilder` merges their models. A *declaration* is the file, service or workload that defines a server. It can
 //! start several *copies*, as with `replicas: 3`, and each copy becomes a node.
 
+use super::lower::Lowered;
+use cachewright_model::ServerSet;
+use cachewright_model::spec::DeploymentSpec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::peers::{Endpoint, Resolver};
-use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Deployment, Host, HostId, Model, Node, NodeId, ServerConfig, Topology};
 use cachewright_servers::catalog::{Release, Target};
 
@@ -98,45 +99,40 @@ impl Fleet {
     ///
     /// # Errors
     /// If a server runs a version that the catalog cannot describe.
-    pub fn new(stack: Stack, release: Option<Release>, today: Date) -> Result<Self, FleetError> {
+    pub fn new(stack: Stack, release: Option<Release>) -> Result<Self, FleetError> {
         let mut targets = Vec::new();
         for server in &stack.servers {
-            let target = target_for_import(&stack.sources, server, release, today);
+            let target = target_for_import(&stack.sources, server, release);
             targets.push(target.map_err(|_| FleetError { path: server.path().to_owned() })?);
         }
-        Ok(Self::with_targets(stack, &targets, today))
+        Ok(Self::with_targets(stack, &targets))
     }
 
     /// Reads each server as the release that `release_of` gives it, or else as a likely one. If the catalog lacks that
     /// release, the next one that it has is used.
-    pub fn assuming(
-        stack: Stack,
-        release_of: impl Fn(&ExistingServer) -> Option<Release>,
-        today: Date,
-    ) -> Self {
+    pub fn assuming(stack: Stack, release_of: impl Fn(&ExistingServer) -> Option<Release>) -> Self {
         let mut targets = Vec::new();
         for server in &stack.servers {
-            let release = release_of(server).unwrap_or_else(|| {
-                match target_for_import(&stack.sources, server, None, today) {
+            let release =
+                release_of(server).unwrap_or_else(|| match target_for_import(&stack.sources, server, None) {
                     Ok(target) => target.release(),
                     Err(unsupported) => unsupported,
-                }
-            });
-            let check = ServerCheck::new(&stack.sources, server, today);
+                });
+            let check = ServerCheck::new(&stack.sources, server);
             targets.push(check.target(substitute(release).unwrap_or(release)));
         }
-        Self::with_targets(stack, &targets, today)
+        Self::with_targets(stack, &targets)
     }
 
     /// `targets` has the release and build of each server, by its index.
-    fn with_targets(stack: Stack, targets: &[Target], today: Date) -> Self {
+    fn with_targets(stack: Stack, targets: &[Target]) -> Self {
         let mut models = Vec::new();
         let mut configs = Vec::new();
         let mut endpoints = Vec::new();
         for (server, &target) in stack.servers.iter().zip(targets) {
-            let lowered = ServerCheck::new(&stack.sources, server, today).lower(server.kind, &target);
-            endpoints.push(server.endpoint(&lowered.config));
-            models.push(lowered.model);
+            let lowered = ServerCheck::new(&stack.sources, server).lower(server.kind, &target);
+            endpoints.push(server.endpoint(&lowered.config()));
+            models.push(lowered);
             configs.push(server_config(&stack.sources, server, target));
         }
 
@@ -175,7 +171,7 @@ impl Fleet {
 struct ModelBuilder<'s> {
     servers: &'s [ExistingServer],
     /// The model of each server alone.
-    server_models: &'s [Model],
+    server_models: &'s [Lowered],
     model: Model,
     /// The index of each deployment in `model`, by the declaration and the kind of its first server, and its name.
     positions: BTreeMap<(Span, ConfigKind, String), usize>,
@@ -184,7 +180,7 @@ struct ModelBuilder<'s> {
 }
 
 impl<'s> ModelBuilder<'s> {
-    fn new(servers: &'s [ExistingServer], server_models: &'s [Model]) -> Self {
+    fn new(servers: &'s [ExistingServer], server_models: &'s [Lowered]) -> Self {
         let model = Model::new("servers".to_owned(), Span::default());
         ModelBuilder {
             servers,
@@ -207,21 +203,20 @@ impl<'s> ModelBuilder<'s> {
         self.taken_names.insert((first.kind, name.clone()));
         let position = self.model.deployments.len();
         self.positions.insert(key, position);
-        self.model.deployments.push(Deployment {
+        let set = ServerSet {
             name: Spanned::new(name, first.declaration.span),
             topology: membership.topology.clone(),
-            shared_settings: Arc::default(),
             nodes: Vec::new(),
-            ..own_deployment(&self.server_models[membership.first]).clone()
-        });
+            ..self.server_models[membership.first].set.clone()
+        };
+        self.model.deployments.push(Deployment::new(set, DeploymentSpec::default()));
         position
     }
 
     /// Adds a node, on a host of its own, to the deployment at `position`.
     fn add_node(&mut self, position: usize, process: &Process, endpoint: &Endpoint) {
         let server = &self.servers[process.server];
-        let server_model = &self.server_models[process.server];
-        let alone = own_deployment(server_model);
+        let alone = &self.server_models[process.server].set;
         let span = server.declaration.span;
 
         let mut name = declared_name(server);
@@ -235,18 +230,15 @@ impl<'s> ModelBuilder<'s> {
             host: HostId(self.model.hosts.len()),
             span,
             port: endpoint.ports.iter().flatten().next().copied().unwrap_or(alone.nodes[0].port),
-            overrides: (*alone.shared_settings).clone(),
+            ..alone.nodes[0].clone()
         });
 
         // A file rarely says on which machine it is.
         let address = endpoint.own_host().unwrap_or("").to_owned();
-        self.model.hosts.push(Host { address: Spanned::new(address, span), ..server_model.hosts[0].clone() });
+        self.model
+            .hosts
+            .push(Host { address: Spanned::new(address, span), ..Host::unknown(alone.name.clone()) });
     }
-}
-
-/// The deployment of the server that a model was made for. The model of a sentinel has those of its primaries first.
-fn own_deployment(model: &Model) -> &Deployment {
-    &model.deployments[model.deployments.len() - 1]
 }
 
 /// The name of a server, as `check` shows it.
@@ -286,7 +278,7 @@ fn processes(servers: &[ExistingServer]) -> Vec<Process> {
 
 /// The deployment of each server, by its index. Each server starts out alone, and is then moved to its replica set, its
 /// group of sentinels or its cluster, if it has one.
-fn memberships(stack: &Stack, endpoints: &[Endpoint], models: &[Model]) -> Vec<Membership> {
+fn memberships(stack: &Stack, endpoints: &[Endpoint], models: &[Lowered]) -> Vec<Membership> {
     let mut all: Vec<Membership> = endpoints
         .iter()
         .enumerate()
@@ -297,8 +289,9 @@ fn memberships(stack: &Stack, endpoints: &[Endpoint], models: &[Model]) -> Vec<M
         // The sentinels are a deployment of their own, which is named after the primary that they monitor.
         let mut sentinel_topology = None;
         if let Some((first, name)) = set.sentinels.first() {
-            let primary = models[*first].servers().find(|primary| primary.name.value == *name);
-            sentinel_topology = primary.map(|primary| primary.topology.clone());
+            let monitor = models[*first].monitors.iter().find(|monitor| monitor.master_name == *name);
+            sentinel_topology =
+                monitor.map(|monitor| Topology::Sentinel { primary: 0, monitor: monitor.clone() });
             let mut sentinels = Membership::new(stack, *first, Topology::Standalone);
             if !stack.servers[*first].has_confidential_name(name, &stack.sources) {
                 sentinels.name.clone_from(name);

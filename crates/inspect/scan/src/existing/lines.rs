@@ -1,10 +1,11 @@
 //! Reports the lines that a server rejects and that the model does not show, such as those that a later line overrides.
 
+use cachewright_model::Doubt;
+use cachewright_model::ServerSet;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, Tag, builtin, closest_match};
 use cachewright_lint::conf::{LineError, ServerMode, validate_conf};
-use cachewright_model::Model;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::catalog::acl::{self, DuplicateUser};
 use cachewright_servers::catalog::{Target, secret_setting_names};
@@ -35,7 +36,7 @@ impl ServerCheck<'_> {
 
     /// Marks the settings of rejected lines as invalid. A line that the server cannot even split into its arguments is
     /// not in the model, and rules would otherwise assume the default.
-    pub(super) fn mark_rejected_settings(&self, model: &mut Model, diagnostics: &Diagnostics) {
+    pub(super) fn mark_rejected_settings(&self, set: &mut ServerSet, diagnostics: &Diagnostics) {
         let errors = diagnostics.iter().filter(|error| {
             !error.rule.is_lint()
                 && (error.rule.has_tag(Tag::Unparsed) || error.rule.has_tag(Tag::SettingValue))
@@ -47,14 +48,11 @@ impl ServerCheck<'_> {
             if written == USER && words.next() != Some(DEFAULT_USER) {
                 continue;
             }
-            for deployment in model.deployments.iter_mut().filter(|deployment| !deployment.is_memcached()) {
-                let Some((_, name)) = deployment.lookup_directive(&written) else { continue };
-                let in_effect =
-                    deployment.shared_settings.get(name).and_then(|setting| setting.origin.span());
-                // If a later line sets the setting again, rules can use that value.
-                if in_effect.is_none_or(|span| span < line) {
-                    deployment.invalid_settings.insert(name.to_owned());
-                }
+            let config = &set.nodes[0].config;
+            let Some((_, name)) = config.lookup_directive(&written) else { continue };
+            // If a later line sets the setting again, rules can use that value.
+            if config.span(name).is_none_or(|span| span < line) {
+                set.change_doubts(|doubts| doubts.add(name, Doubt::Invalid));
             }
         }
     }

@@ -52,7 +52,11 @@ fn checked_server(cache: &ExistingCache, model: &Model) -> CheckedServer {
         copies: 1,
         release: cache.release(),
         is_release_assumed: !model.knowledge.known.has(Fact::Version),
-        gaps: model.deployments.iter().flat_map(|deployment| gaps(model.knowledge, deployment)).collect(),
+        gaps: model
+            .deployments
+            .iter()
+            .flat_map(|deployment| gaps(model.knowledge, deployment, false))
+            .collect(),
         is_fork: false,
         unknowns: cache.unknowns.iter().filter(|unknown| !unknown.reason.is_empty()).cloned().collect(),
     };

@@ -33,9 +33,9 @@ use cachewright_servers::catalog::Release;
 
 pub use self::config::{Restriction, absolute_dir, restrict};
 pub use self::fleet::{Fleet, FleetError, FleetMember};
+pub(crate) use self::lower::built_in_user;
 pub use self::lower::{
-    DecidingLines, FoundPassword, LineKey, Lowered, ReadLines, Refusal, ReportedServer, SkipReason,
-    SkippedLine, WrittenOption, read_server,
+    DecidingLines, FoundPassword, LineKey, Lowered, ReadLines, Refusal, SkipReason, SkippedLine, read_server,
 };
 use self::peers::PeerGaps;
 pub use self::release::{stated_release, substitute, target_for_import};
@@ -62,14 +62,13 @@ pub fn check_stack(stack: &Stack, requested: Option<Release>, today: Date) -> Co
 
     let mut checked = Vec::new();
     for indexes in group_identical(&stack.servers) {
-        let result =
-            ServerCheck::new(&stack.sources, &stack.servers[indexes[0]], today).run_with_default(requested);
+        let result = ServerCheck::new(&stack.sources, &stack.servers[indexes[0]]).run_with_default(requested);
         all.diagnostics
             .extend(result.diagnostics.iter().map(|found| about_server(found.clone(), indexes[0])));
         checked.push(Copies { indexes, result });
     }
 
-    let peer_gaps = peers::check_together(stack, &checked, today, &mut all.diagnostics);
+    let peer_gaps = peers::check_together(stack, &checked, &mut all.diagnostics);
     for (index, row) in rows(stack, &checked) {
         add_row(&mut all, index, row, stack, &peer_gaps);
     }

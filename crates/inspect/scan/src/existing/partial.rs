@@ -4,14 +4,17 @@
 //! it may change: one setting, any setting (`AnySetting`), or even the lines that we did read (`AnyLine`). All unknown
 //! parts of a server are reported together, in one `partly-checked` finding.
 
+use cachewright_model::Doubt;
+use cachewright_model::Monitor;
+use cachewright_model::ServerSet;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cachewright_compile::CheckedServer;
 use cachewright_diagnostic::{Diagnostic, Help, Level, Provenance, Span, Tag, builtin};
-use cachewright_model::{Model, Settings, Topology, Unknown, UnknownScope};
+use cachewright_model::{Settings, Unknown, UnknownScope};
 use cachewright_servers::catalog;
-use cachewright_servers::catalog::{Release, Target, memcached, sentinel};
+use cachewright_servers::catalog::{Release, Target};
 use cachewright_servers::text::conf::{ConfDirective, ConfDoc};
 use cachewright_servers::value::{UnknownDirectiveOutcome, unknown_directive_outcome};
 
@@ -19,8 +22,6 @@ use super::release::Certainty;
 use super::server::{ServerCheck, ServerResult};
 use crate::ConfigKind;
 
-/// In `invalid_settings`, the name of the whole table.
-const ALL_SETTINGS: &str = "config";
 /// More reasons than this make a finding hard to read.
 const MAX_REASONS: usize = 5;
 
@@ -169,32 +170,31 @@ impl ServerCheck<'_> {
         doc.directive(0).map_or_default(ConfDirective::setting_name)
     }
 
-    /// Treats unknown settings like invalid ones, which rules already skip.
-    pub(super) fn without_unknowns(&self, mut model: Model, target: &Target) -> Model {
-        let names = self.unknown_names(target);
-        for deployment in &mut model.deployments {
-            deployment.invalid_settings.extend(names.iter().cloned());
-            remove_settings(Arc::make_mut(&mut deployment.shared_settings), &names);
-            remove_settings(&mut deployment.global_directives, &names);
-            for node in &mut deployment.nodes {
-                remove_settings(&mut node.overrides, &names);
+    /// Marks what could not be read, so that rules skip what depends on it.
+    pub(super) fn mark_unread(&self, set: &mut ServerSet, monitors: &mut [Monitor]) {
+        let names = self.unknown_names(&set.target);
+        for monitor in monitors {
+            if self.is_everything_unknown() {
+                monitor.settings = Settings::default();
             }
-            if let Topology::Sentinel { monitor, .. } = &mut deployment.topology {
-                // A sentinel's file says nothing about the settings of its primaries.
-                deployment.invalid_settings.insert(ALL_SETTINGS.to_owned());
-                remove_settings(&mut monitor.settings, &names);
+            for name in &names {
+                monitor.settings.remove(name);
             }
         }
-
-        if let Some(runtime) = &mut model.runtime {
-            // `is_managed` is how rules learn that mounts, ports and probes are unknown, as for a pod that an operator
-            // creates. So it is also set if some of those could not be read.
-            runtime.is_managed |= self.has_unknown(&UnknownScope::Runtime);
+        set.change_doubts(|doubts| {
+            doubts.add_each(names, Doubt::Unread);
+            if self.is_everything_unknown() {
+                doubts.add_about_all(Doubt::Unread);
+            }
+        });
+        if let Some(runtime) = &mut set.nodes[0].runtime
+            && self.has_unknown(&UnknownScope::Runtime)
+        {
+            Arc::make_mut(runtime).is_partly_read = true;
         }
-        model
     }
 
-    /// The unknown settings, by their names in the model.
+    /// The single settings that could not be read, by their canonical names.
     pub(super) fn unknown_names(&self, target: &Target) -> Vec<String> {
         let mut names = Vec::new();
         for scope in &self.unknown_scopes {
@@ -202,17 +202,7 @@ impl ServerCheck<'_> {
                 names.push(name.trim_start_matches("sentinel "));
             }
         }
-        if self.is_everything_unknown() {
-            names.push(ALL_SETTINGS);
-            names.extend(catalog::directives(target).iter().map(|directive| directive.name));
-            match self.server.kind {
-                ConfigKind::Sentinel => {
-                    names.extend(sentinel::directives(target).iter().map(|directive| directive.name));
-                }
-                ConfigKind::Memcached => names.extend(memcached::options().iter().map(|option| option.name)),
-                ConfigKind::Server | ConfigKind::Acl => {}
-            }
-        }
+
         // The model has each setting under one name, but a file may use an alias such as `slaveof`.
         let canonical = |name| Some(catalog::directive(target, name)?.at(target.versions.last)?.name);
         names.into_iter().map(|name| canonical(name).unwrap_or(name).to_owned()).collect()
@@ -221,10 +211,4 @@ impl ServerCheck<'_> {
 
 fn is_upper_snake_case(word: &str) -> bool {
     word.contains('_') && word.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_')
-}
-
-fn remove_settings(settings: &mut Settings, names: &[String]) {
-    for name in names {
-        settings.remove(name);
-    }
 }

@@ -3,21 +3,21 @@
 //! The *peers* of a server are the servers that it connects to, or that connect to it. A *declaration* is the file,
 //! service or workload that defines a server, and its span identifies that server here.
 
+use crate::server::LiveServerInfo;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Fact, Level, RuleGroup, Sources, Span, Spanned, builtin,
 };
-use cachewright_lint::{apply_lints, check, refusing_peers};
+use cachewright_lint::{check_servers, drop_consequences, refusing_peers};
+use cachewright_model::Unknown;
 use cachewright_model::peers::{Peer, Peers};
-use cachewright_model::spec::Date;
 use cachewright_model::users::password_hash;
-use cachewright_model::{Model, Unknown};
 use cachewright_servers::names::{
     ACLFILE, BIND, MONITOR, MYID, PROTECTED_MODE, REPLICAOF, REQUIREPASS, USER,
 };
 
-use super::{Copies, ReportedServer, declared_replicas};
+use super::{Copies, declared_replicas};
 use crate::{ExistingServer, Stack};
 
 /// Rules compare servers in pairs. Identical pods count once.
@@ -34,12 +34,7 @@ pub(super) struct PeerGaps {
 /// Adds the findings of the topology rules to `diagnostics`, which has those of the single servers. Where both kinds
 /// have the same cause, only one finding stays, so this also removes findings. Returns what the rules could not find
 /// out.
-pub(super) fn check_together(
-    stack: &Stack,
-    checked: &[Copies],
-    today: Date,
-    diagnostics: &mut Diagnostics,
-) -> PeerGaps {
+pub(super) fn check_together(stack: &Stack, checked: &[Copies], diagnostics: &mut Diagnostics) -> PeerGaps {
     if let Some(excess) = checked.get(MAX_PEERS) {
         let title =
             format!("the servers were not checked together: the limit is {MAX_PEERS} different servers");
@@ -49,26 +44,23 @@ pub(super) fn check_together(
         let facts = stack.servers.iter().map(|server| (server.declaration.span, Fact::Roles)).collect();
         return PeerGaps { facts, reasons: Vec::new() };
     }
-    // The model of all servers copies its other fields from that of any one server.
-    let Some(base) = checked.iter().find_map(|copies| copies.result.model.as_ref()) else {
-        return PeerGaps::default();
-    };
     let peers = Peers::new(checked.iter().filter_map(|copies| peer(stack, copies)).collect());
     // A replica set is uncounted if we cannot tell whether we have seen all of its members.
     let facts = peers.uncounted().map(|(peer, fact)| (peer.name.span, fact)).collect();
     let likely_peers = peers.with_assumptions();
 
     // First what is certain, then what follows from assuming which server is the primary.
-    let model = peers.into_model(base);
-    let mut found = check(&model);
-    let reasons = model.peers.why_uncounted(|span| has_error_at(&found, span));
+    let assembled = peers.assemble();
+    let fleet = assembled.fleet();
+    let mut found = check_servers(&fleet);
+    let reasons = fleet.peers.why_uncounted(|span| has_error_at(&found, span));
     let reasons = reasons.into_iter().map(|(peer, reason)| (peer.name.span, reason)).collect();
     // The declarations of the servers whose protected mode refuses a peer.
-    let mut refusing = refusing_peers(&model);
+    let mut refusing = refusing_peers(&fleet);
     if let Some(likely_peers) = likely_peers {
-        let likely_model = likely_peers.into_model(base);
-        add_likely(check(&likely_model), &mut found);
-        refusing.extend(refusing_peers(&likely_model));
+        let likely = likely_peers.assemble();
+        add_likely(check_servers(&likely.fleet()), &mut found);
+        refusing.extend(refusing_peers(&likely.fleet()));
     }
 
     // As in a spec, a finding that protected mode refuses the peers replaces the one that it refuses the clients.
@@ -78,7 +70,7 @@ pub(super) fn check_together(
         !(is_covered && alone.rule.needs.iter().any(|facts| facts.has(Fact::ProtectedMode)))
     });
 
-    apply_lints(&model, today, &mut found);
+    drop_consequences(&mut found);
     found.sort();
     drop_overlaps(&stack.sources, &mut found, diagnostics);
     diagnostics.extend(merge_copied_lines(&stack.sources, found));
@@ -104,8 +96,8 @@ fn add_likely(likely: Diagnostics, found: &mut Diagnostics) {
 /// A group of identical servers as the topology rules see it. `None` for memcached, and if the rules did not run on it.
 fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
     let server = &stack.servers[indexes[0]];
-    let deployment = result.known_config.clone().filter(|config| config.nodes.len() == 1)?;
-    let sentinel = result.known_sentinel.as_ref();
+    let (set, monitors) = result.checked.clone().filter(|(set, _)| !set.is_memcached())?;
+    let is_sentinel_setting_known = |name| set.is_sentinel() && !set.is_unknown(&[name]);
 
     let mut endpoint = server.endpoint(&result.config);
     endpoint.addresses = indexes.iter().flat_map(|index| stack.servers[*index].addresses.clone()).collect();
@@ -116,15 +108,15 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
         if is_whole_declaration { declared_replicas(server).max(indexes.len()) } else { indexes.len() };
     // An operator or chart changes the roles in ways that its input does not show.
     let is_managed = server.runtime.as_ref().is_some_and(|runtime| runtime.is_managed);
-    if is_managed || deployment.setting(&deployment.nodes[0], REPLICAOF).is_none() {
+    if is_managed || set.nodes[0].config.setting(REPLICAOF).is_none() {
         endpoint.replicaof = None;
     }
-    if is_managed || !is_sentinel_setting_known(sentinel, MONITOR) {
+    if is_managed || !is_sentinel_setting_known(MONITOR) {
         endpoint.monitored.clear();
     }
 
     let sentinel_id = match server.sentinel_lines(MYID).last() {
-        Some((span, [id, ..])) if is_sentinel_setting_known(sentinel, MYID) => {
+        Some((span, [id, ..])) if is_sentinel_setting_known(MYID) => {
             Some(Spanned::new(id.to_string_lossy().into_owned(), span))
         }
         _ => None,
@@ -132,30 +124,23 @@ fn peer(stack: &Stack, Copies { indexes, result }: &Copies) -> Option<Peer> {
     // Users can only be compared between servers if we can hash each of their passwords.
     let has_plain_passwords = server.live.is_some()
         || server.password_spans().into_iter().all(|span| hash_at(&stack.sources, span).is_some());
-    let has_known_users =
-        has_plain_passwords && !deployment.has_invalid(&["users", ACLFILE, REQUIREPASS, USER]);
+    let has_known_users = has_plain_passwords && !set.is_unknown(&[ACLFILE, REQUIREPASS, USER]);
     Some(Peer {
-        users: has_known_users.then(|| result.config.users.clone()),
+        has_known_users,
         name: result.row(server).name,
         endpoint,
-        runtime: server.runtime.clone(),
-        deployment,
+        set,
         knowledge: result.knowledge,
-        sentinel: sentinel.cloned(),
+        monitors,
         sentinel_id,
         password_hashes: password_hashes(server, &stack.sources),
     })
 }
 
-/// False if the server is not a sentinel, or if the setting is unknown or invalid. The model lists both as invalid.
-fn is_sentinel_setting_known(sentinel: Option<&Model>, name: &str) -> bool {
-    sentinel.is_some_and(|model| model.sentinel_sets().all(|set| !set.invalid_settings.contains(name)))
-}
-
 /// The hash of each known password of a server, by its span.
 fn password_hashes(server: &ExistingServer, sources: &Sources) -> BTreeMap<Span, String> {
     match &server.live {
-        Some(live) => reported_hashes(&live.reported),
+        Some(live) => reported_hashes(live),
         None => server
             .password_spans()
             .into_iter()
@@ -166,14 +151,14 @@ fn password_hashes(server: &ExistingServer, sources: &Sources) -> BTreeMap<Span,
 
 /// The hashes of a running server's passwords, by their spans. All passwords of a user have the same span, so they are
 /// left out if the user has several.
-fn reported_hashes(server: &ReportedServer) -> BTreeMap<Span, String> {
+fn reported_hashes(server: &LiveServerInfo) -> BTreeMap<Span, String> {
     let mut hashes = BTreeMap::new();
     for (_, entry) in server.config.entries() {
-        hashes.extend(entry.origin.span().zip(entry.value.password().map(password_hash)));
+        hashes.extend(entry.place().zip(entry.value.password().map(password_hash)));
     }
-    for name in &server.declared_users {
-        if let Some([only]) = server.config.users.get(name).map(|account| account.passwords.as_slice()) {
-            hashes.extend(only.hash.as_ref().map(|hash| (name.span, hash.0.clone())));
+    for user in server.config.users.known().iter().filter(|_| server.declares_users) {
+        if let [only] = user.passwords.as_slice() {
+            hashes.extend(only.hash.as_ref().map(|hash| (only.span, hash.0.clone())));
         }
     }
     hashes

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Level, Sources, Spanned, builtin};
-use cachewright_model::spec::Date;
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::{Engine, MinorVersion, Release, Target, VersionRange, supported_minors};
 
@@ -62,9 +61,8 @@ pub fn target_for_import(
     sources: &Sources,
     server: &ExistingServer,
     requested: Option<Release>,
-    today: Date,
 ) -> Result<Target, Release> {
-    let check = ServerCheck::new(sources, server, today);
+    let check = ServerCheck::new(sources, server);
     let release = stated_release(server, requested).unwrap_or_else(|| {
         // An image without a version runs a current release, whatever its files were written for.
         let is_current = server.runtime.iter().any(|runtime| runtime.image.is_some())

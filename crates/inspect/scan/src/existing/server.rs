@@ -1,13 +1,18 @@
 //! Checks one existing server against one release.
 
+use cachewright_diagnostic::Spanned;
+use cachewright_model::Fleet;
+use cachewright_model::Host;
+use cachewright_model::Module;
+use cachewright_model::Monitor;
+use cachewright_model::ServerSet;
+use cachewright_servers::catalog::module::canonical_name;
 use std::collections::BTreeSet;
 
 use cachewright_compile::CheckedServer;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Location, Owner, Sources, Span, Tag};
-use cachewright_lint::{Gap, apply_lints, check, gaps};
-use cachewright_model::spec::Date;
-use cachewright_model::{Deployment, Knowledge, Model, ServerConfig, Unknown, UnknownScope};
-use cachewright_servers::catalog::Target;
+use cachewright_lint::{Gap, check_servers, drop_consequences, gaps};
+use cachewright_model::{Knowledge, ServerConfig, Unknown, UnknownScope};
 
 use super::lower::Lowered;
 use super::release::{Certainty, ReleaseChoice, unsupported_error};
@@ -23,21 +28,17 @@ pub(super) struct ServerCheck<'s> {
     pub server: &'s ExistingServer,
     /// What may differ from what was read, whether or not it is worth reporting.
     pub unknown_scopes: BTreeSet<UnknownScope>,
-    today: Date,
 }
 
 /// The outcome of checking one server against one release.
 pub(super) struct ServerResult {
     pub choice: ReleaseChoice,
     pub knowledge: Knowledge,
-    /// The model with every value as it was read, even if it may be overridden. `None` if the release is not supported.
-    pub model: Option<Model>,
-    /// The values of `model` as typed settings.
+    /// Its settings and users as they were read, even if they may be overridden.
     pub config: ServerConfig,
-    /// The settings and users that are certain. `None` for memcached.
-    pub known_config: Option<Deployment>,
-    /// For a sentinel: its model, with only the settings that are certain.
-    pub known_sentinel: Option<Model>,
+    /// The server with the doubts about its settings, and how it monitors each primary. `None` if the release is not
+    /// supported.
+    pub checked: Option<(ServerSet, Vec<Monitor>)>,
     pub diagnostics: Diagnostics,
     /// What could not be read, and why.
     pub unknowns: Vec<Unknown>,
@@ -66,36 +67,31 @@ impl ServerResult {
 }
 
 impl<'s> ServerCheck<'s> {
-    pub(super) fn new(sources: &'s Sources, server: &'s ExistingServer, today: Date) -> Self {
+    pub(super) fn new(sources: &'s Sources, server: &'s ExistingServer) -> Self {
         let unknowns = server.unknowns.iter().cloned().chain(server.unknown_values(sources));
-        ServerCheck {
-            sources,
-            server,
-            unknown_scopes: unknowns.map(|unknown| unknown.scope).collect(),
-            today,
-        }
+        ServerCheck { sources, server, unknown_scopes: unknowns.map(|unknown| unknown.scope).collect() }
     }
 
-    /// Builds the model, reports the lines that the server would reject, and then runs the rules on the settings that
+    /// Reads the server, reports the lines that the server would reject, and then runs the rules on the settings that
     /// are certain.
     pub(super) fn run(&self, choice: ReleaseChoice) -> ServerResult {
         let target = self.target(choice.release);
-        let Lowered { model, config, diagnostics, .. } = self.lower(self.server.kind, &target);
+        let lowered = self.lower(self.server.kind, &target);
+        let config = lowered.config();
+        let Lowered { set, monitors, diagnostics, .. } = lowered;
         let knowledge = self.knowledge(choice);
         let mut result = ServerResult {
             choice,
             knowledge,
-            model: Some(model),
             config,
-            known_config: None,
-            known_sentinel: None,
+            checked: None,
             diagnostics,
             unknowns: self.server.all_unknowns(self.sources),
             // `run_rules` replaces this. If it does not run, no setting was checked.
             gaps: BTreeSet::from([Gap::Fact(Fact::Settings)]),
         };
         if let Some(error) = unsupported_error(choice.release, self.server) {
-            return ServerResult { diagnostics: std::iter::once(error).collect(), model: None, ..result };
+            return ServerResult { diagnostics: std::iter::once(error).collect(), ..result };
         }
 
         self.report_rejected_lines(&target, &mut result.diagnostics);
@@ -104,45 +100,55 @@ impl<'s> ServerCheck<'s> {
         result.diagnostics.retain_mut(|diagnostic| {
             diagnostic.rule.applies(knowledge.known) && !self.is_about_stock_line(diagnostic)
         });
-        self.run_rules(&target, knowledge, &mut result);
+        self.run_rules(set, monitors, &mut result);
         result.diagnostics.retain_mut(|diagnostic| self.anchor(diagnostic));
         result.diagnostics.sort();
         result
     }
 
-    /// Adds the findings of the rules to `result`, and fills in its `gaps`, `known_config` and `known_sentinel`.
-    fn run_rules(&self, target: &Target, knowledge: Knowledge, result: &mut ServerResult) {
-        let Some(mut model) = result.model.clone() else { return };
-        self.mark_rejected_settings(&mut model, &result.diagnostics);
-        result.gaps = self.gaps(&model, knowledge, target);
-        result.diagnostics.extend(self.contradictions(&model, knowledge));
-        let mut model = Model { knowledge, ..self.without_unknowns(model, target) };
-        result.diagnostics.append(check(&model));
-        apply_lints(&model, self.today, &mut result.diagnostics);
-        if self.server.kind == ConfigKind::Sentinel {
-            result.known_sentinel = Some(model.clone());
+    /// Adds the findings of the rules to `result`, and fills in its `gaps` and `checked`.
+    fn run_rules(&self, mut set: ServerSet, mut monitors: Vec<Monitor>, result: &mut ServerResult) {
+        let knowledge = result.knowledge;
+        if let Some(live) = &self.server.live {
+            // Only `MODULE LIST` has all of them.
+            let names = live.observed.modules.iter().map(|name| canonical_name(name).to_owned());
+            set.nodes[0].config.bundled_modules = Some(names.map(|name| (name, Module::default())).collect());
         }
-        result.known_config = model.deployments.pop().filter(|deployment| !deployment.is_memcached());
+        self.mark_rejected_settings(&mut set, &result.diagnostics);
+        result.gaps = self.gaps(&set, knowledge);
+        result.diagnostics.extend(self.contradictions(&set, &monitors, knowledge));
+        self.mark_unread(&mut set, &mut monitors);
+        result.diagnostics.append(self.check_alone(&set, &monitors, knowledge));
+        drop_consequences(&mut result.diagnostics);
+        result.checked = Some((set, monitors));
+    }
+
+    /// Runs the rules on a set with only this server.
+    fn check_alone(&self, set: &ServerSet, monitors: &[Monitor], knowledge: Knowledge) -> Diagnostics {
+        let hosts = [Host::unknown(Spanned::new(set.name.value.clone(), self.server.start_span()))];
+        let watched: Vec<ServerSet> =
+            monitors.iter().map(|monitor| ServerSet::watched(monitor, set.target)).collect();
+        check_servers(&Fleet::new(knowledge, &hosts, watched.iter().chain([set])))
     }
 
     /// Warnings about written values that contradict each other, for a server whose other settings are unknown.
-    fn contradictions(&self, model: &Model, knowledge: Knowledge) -> Vec<Diagnostic> {
+    fn contradictions(&self, set: &ServerSet, monitors: &[Monitor], knowledge: Knowledge) -> Vec<Diagnostic> {
         let may_be_edited =
             self.has_unknown(&UnknownScope::AnyLine) || self.has_unknown(&UnknownScope::Runtime);
         if !self.has_unknown(&UnknownScope::AnySetting) || may_be_edited {
             return Vec::new();
         }
-        let found = check(&Model { knowledge, ..model.clone() }).into_iter();
+        let found = self.check_alone(set, monitors, knowledge).into_iter();
         let found = found.filter(|diagnostic| diagnostic.rule.has_tag(Tag::Contradiction));
         let note = "a part of the server's configuration could not be read, and may override this setting";
         found.map(|diagnostic| Diagnostic { level: Level::Warning, ..diagnostic }.note(note)).collect()
     }
 
-    fn gaps(&self, model: &Model, knowledge: Knowledge, target: &Target) -> BTreeSet<Gap> {
+    fn gaps(&self, set: &ServerSet, knowledge: Knowledge) -> BTreeSet<Gap> {
         // A placeholder is an invalid value too. Those that matter are listed as unknowns, with their reason.
-        let unknown = self.unknown_names(target);
-        let all = model.deployments.iter().flat_map(|deployment| gaps(knowledge, deployment));
-        all.filter(|gap| !matches!(gap, Gap::Setting(name) if unknown.contains(name))).collect()
+        let unknown = self.unknown_names(&set.target);
+        let all = gaps(knowledge, set, false).into_iter();
+        all.filter(|gap| !matches!(gap, Gap::Setting(name) if self.is_everything_unknown() || unknown.contains(name))).collect()
     }
 
     fn is_about_stock_line(&self, diagnostic: &Diagnostic) -> bool {
@@ -151,7 +157,7 @@ impl<'s> ServerCheck<'s> {
     }
 
     /// Moves a finding about something that is not written, which has an empty span, to the server's declaration.
-    /// Returns false to drop a finding about a sentinel's primary, of which the model only has a dummy.
+    /// Returns false to drop a finding about a sentinel's primary, of which nothing is known.
     fn anchor(&self, diagnostic: &mut Diagnostic) -> bool {
         let is_written = |span: Span| span.start < span.end;
         diagnostic.related.retain(|related| is_written(related.span));

@@ -1,4 +1,4 @@
-//! Turns the state that a running server reports into an [`ExistingServer`], as if it had been read from a file. The
+//! Turns the state that a running server reports into an [`ExistingServer`]. The
 //! settings keep their parsed values, and those that are at their default are left out.
 //!
 //! That lets the rules for files, and `import`, work on running servers. Whatever a server refuses to show is recorded as an
@@ -6,13 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{MappedText, SourceId, Sources, Span, Spanned, Syntax};
+use cachewright_diagnostic::{MappedText, SourceId, Sources, Span};
 use cachewright_live::{Address, NodeState, Observed, RequestError, SentinelState};
-use cachewright_model::spec::Purpose;
-use cachewright_model::users::{DEFAULT_USER, Users, compare_users};
+use cachewright_model::users::{DEFAULT_USER, Users, UsersOrigin, compare_users};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, ListenAddress, ReadConfig, ServerConfig, SettingKey, Unknown, UnknownScope,
-    UnknownValue, ValueOrigin, peers,
+    ConfigValue, ListenAddress, Origin, ServerConfig, Setting, SettingKey, Unknown, UnknownScope,
+    UnknownValue,
 };
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{
@@ -23,11 +22,12 @@ use cachewright_servers::names::{
 };
 use cachewright_servers::value::{PrimaryAddress, Value};
 
-use crate::existing::ReportedServer;
+use crate::existing::built_in_user;
 use crate::running::LiveImportError;
+use crate::server::{Intent, LiveServerInfo};
 use crate::{ConfigKind, ExistingServer, Stack};
 
-/// Describes a running server, and adds a source for its findings to `stack`.
+/// Describes a running server, and adds the places for its findings to `stack`.
 ///
 /// Fails if the server could not be reached. A command that it refuses becomes an [`Unknown`].
 pub fn server_from_state(
@@ -48,7 +48,7 @@ pub fn server_from_state(
     // If the server does not report its port, use the one that we connected to.
     let port = ConfigValue::Known(Value::Integer(address.port.into()));
     settings.entry(SettingKey::setting(&config.target, PORT)).or_insert(port);
-    let (source, reported) = add_source(address, config, settings, &mut stack.sources);
+    let source = stack.sources.add_running(address.to_string());
 
     let start = Sources::span(source, 0..0);
     let mut server = ExistingServer::new(kind, &MappedText::derived(address.to_string(), start));
@@ -56,7 +56,8 @@ pub fn server_from_state(
     server.addresses.push(address.host.clone());
     let observed = state.observed().cloned().unwrap_or_default();
     server.live = Some(LiveServerInfo {
-        reported,
+        config: locate(config, settings, source, &mut stack.sources),
+        declares_users: declares_users(config),
         port: address.port,
         observed,
         actual_primary: None,
@@ -103,37 +104,6 @@ fn refused_commands(state: &NodeState, span: Span) -> Vec<Unknown> {
         }
     }
     unknowns
-}
-
-/// What is known about a running server.
-#[derive(Debug, Clone)]
-pub struct LiveServerInfo {
-    pub reported: ReportedServer,
-    /// The port that we connected to.
-    pub port: u16,
-    pub observed: Observed,
-    /// Set if the server is a second primary in its set: the primary that it should replicate from.
-    pub actual_primary: Option<peers::Address>,
-    pub intent: Intent,
-}
-
-/// What a spec says that a running server is for. Rules are stricter or more lenient because of it.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Intent {
-    pub purpose: Option<Purpose>,
-    /// Whether the spec has `survives = "nothing"`, and so expects no failover.
-    pub survives_nothing: bool,
-}
-
-impl LiveServerInfo {
-    pub fn target(&self) -> Target {
-        self.reported.config.target
-    }
-
-    /// The lowest node ID in its cluster, which tells clusters apart.
-    pub fn cluster_id(&self) -> Option<&String> {
-        self.observed.cluster_nodes()?.all().iter().map(|node| &node.id).min()
-    }
 }
 
 /// The settings that a server needs in order to start as it runs now.
@@ -255,44 +225,29 @@ fn negating_option(name: &str, target: Target) -> Option<&'static str> {
     Some(option.name)
 }
 
-/// The names of the users. Empty if the server has no ACL file, and only the default user that every server starts with.
-fn declared_users(config: &ServerConfig) -> Vec<&str> {
-    let Some(default_user) = config.users.get(DEFAULT_USER) else { return Vec::new() };
-    let requirepass = config.setting(REQUIREPASS).value;
-    let built_in = Users::from_rules(BTreeMap::new(), requirepass.password(), default_user.dialect);
-    if config.text(ACLFILE).is_none() && compare_users(&config.users, &built_in).is_empty() {
-        return Vec::new();
-    }
-    config.users.iter().filter(|(_, account)| account.is_ok()).map(|(name, _)| name).collect()
+/// False if the server has no ACL file, and only the default user that every server starts with.
+fn declares_users(config: &ServerConfig) -> bool {
+    let Some(default_user) = config.users.get(DEFAULT_USER) else { return false };
+    let built_in = built_in_user(config.setting(REQUIREPASS), Span::default(), default_user.dialect);
+    let built_in = Users::new(UsersOrigin::Declared(None), [built_in]);
+    config.text(ACLFILE).is_some() || !compare_users(&config.users, &built_in).is_empty()
 }
 
-/// Gives each setting and user a span for findings to point at. A running server has no file, so this adds a source with
-/// one line for each of them. Nothing parses that source, and it has no values.
-fn add_source(
-    address: &Address,
+/// The configuration with only the needed settings. Each setting and user gets its own place on the running server, because
+/// findings are told apart by their places.
+fn locate(
     running: &ServerConfig,
     settings: NeededSettings,
+    source: SourceId,
     sources: &mut Sources,
-) -> (SourceId, ReportedServer) {
-    let users = declared_users(running);
-    let mut text = String::new();
-    let mut add_line = |name: &str| {
-        let start = text.len();
-        text.push_str(name);
-        text.push('\n');
-        start..start + name.len()
-    };
-    let setting_ranges: Vec<_> = settings.keys().map(|key| add_line(&key.to_string())).collect();
-    let user_ranges: Vec<_> = users.iter().map(|_| add_line(USER)).collect();
-    let source = sources.add_with_syntax(address.to_string(), text, Syntax::RedisConf);
-
+) -> ServerConfig {
     let mut config = ServerConfig::new(running.kind, running.target);
-    config.users = running.users.clone();
-    for ((key, value), range) in settings.into_iter().zip(setting_ranges) {
-        config.insert(key, ConfigEntry::new(value, ValueOrigin::Written(Some(Sources::span(source, range)))));
+    for (key, value) in settings {
+        let span = sources.add_reported(source, key.to_string());
+        let setting = Setting::new(&key, &config.target, value, Origin::Running(span));
+        config.insert(&key, Setting { value_span: Some(span), ..setting });
     }
-    let declared_users = std::iter::zip(users, user_ranges)
-        .map(|(name, range)| Spanned::new(name.to_owned(), Sources::span(source, range)))
-        .collect();
-    (source, ReportedServer { config, declared_users })
+    config.users =
+        running.users.map(|user| user.clone().located_at(sources.add_reported(source, USER.to_owned())));
+    config
 }

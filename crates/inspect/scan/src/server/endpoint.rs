@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::Spanned;
 use cachewright_model::peers::{Address, ClusterKey, Endpoint};
-use cachewright_model::{ConfigEntry, NodeKind, ReadConfig, ServerConfig, SettingKey, UnknownScope};
+use cachewright_model::{NodeKind, ServerConfig, Setting, SettingKey, UnknownScope};
 use cachewright_servers::names::{
     ANNOUNCE_IP, BIND, CLUSTER_ENABLED, LISTEN, MONITOR, PORT, REPLICAOF, TLS_PORT,
 };
@@ -97,7 +97,7 @@ fn words(config: &ServerConfig, name: &str) -> Vec<String> {
 
 /// The words of an entry. A single argument is split at its spaces, because a line that the server refuses still shows
 /// what was meant, such as `--replicaof "main 6379"` before 7.0.
-fn entry_words(entry: &ConfigEntry) -> Vec<String> {
+fn entry_words(entry: &Setting) -> Vec<String> {
     let mut words = entry.value.words();
     if let [only] = words.as_slice() {
         words = only.split_whitespace().map(str::to_owned).collect();
@@ -106,6 +106,6 @@ fn entry_words(entry: &ConfigEntry) -> Vec<String> {
 }
 
 /// `None` for `replicaof no one`.
-fn address(host: &str, port: &str, entry: &ConfigEntry) -> Option<Spanned<Address>> {
-    Some(Spanned::new(Address { host: host.to_owned(), port: port.parse().ok()? }, entry.origin.span()?))
+fn address(host: &str, port: &str, entry: &Setting) -> Option<Spanned<Address>> {
+    Some(Spanned::new(Address { host: host.to_owned(), port: port.parse().ok()? }, entry.place()?))
 }

@@ -11,9 +11,25 @@ use cachewright_servers::text::env_file::EnvFile;
 use cachewright_servers::text::memcached_conf::MemcachedConfFile;
 use cachewright_servers::text::{ByteRange, SyntaxErrorKind, Word};
 use cachewright_servers::value::TRIMS_VALUES_SINCE;
+use cachewright_servers::value::Value;
 
-use crate::existing::WrittenOption;
 use crate::server::source_span;
+
+/// One occurrence of a memcached option.
+#[derive(Debug, Clone)]
+pub(crate) struct WrittenOption {
+    /// Its long name.
+    pub name: Spanned<String>,
+    /// `None` for a flag, which then has the span of the name.
+    pub value: Spanned<Option<String>>,
+}
+
+impl WrittenOption {
+    /// The value as a list of arguments, which is empty for a flag.
+    pub(crate) fn words(&self) -> Value {
+        Value::Args(self.value.value.iter().map(|text| text.clone().into_bytes()).collect())
+    }
+}
 
 /// Sysconfig variables, and the options that the systemd unit passes them to.
 const VARIABLES: [(&str, &str); 4] =

@@ -6,6 +6,7 @@
 mod argv;
 mod config;
 mod endpoint;
+mod live;
 mod memcached;
 pub mod names;
 mod start_vars;
@@ -31,13 +32,14 @@ use self::argv::CommandLine;
 pub(super) use self::argv::{exits_immediately, server_binary};
 use self::config::ConfigReader;
 pub(super) use self::config::{UnreadConfig, describe_file, path_suffixes};
+pub use self::live::{Intent, LiveServerInfo};
+pub(crate) use self::memcached::WrittenOption;
 pub(super) use self::memcached::written_options;
 pub(super) use self::start_vars::StartVars;
 pub(super) use self::template::mark_placeholders;
 use super::conceal::PublicWords;
 use super::loader::{InputFile, normalize};
 use super::process::{Environment, FileSystem, Process, shell};
-use super::readers::live::LiveServerInfo;
 use super::{ConfigKind, Loader};
 
 /// One server process. Its spans refer to the sources of its [`Stack`](super::Stack).
@@ -336,7 +338,7 @@ impl ExistingServer {
     /// Whether the default user comes from a `user` line or an ACL file, and not from `requirepass`.
     pub fn declares_default_user(&self) -> bool {
         if let Some(live) = &self.live {
-            return !live.reported.declared_users.is_empty();
+            return live.declares_users;
         }
         self.lines().any(|(_, line)| {
             let is_default_user =

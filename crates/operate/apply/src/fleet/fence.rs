@@ -16,7 +16,6 @@ use std::time::{Duration, SystemTime};
 use ::redis::Value;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, ConnectOptions, Observed, Timeouts, Upstream};
-use cachewright_model::ReadConfig;
 use cachewright_plan::{Group, Member, Operation, Step};
 use cachewright_servers::names::CLUSTER_NODE_TIMEOUT;
 

@@ -4,7 +4,6 @@ use cachewright_change::running::certificate::{
     CertificateFault, HostCertificates, LinkSide, TlsFiles, check_handshake,
 };
 use cachewright_live::{Error, TlsConfigError, Usage};
-use cachewright_model::ReadConfig;
 use cachewright_model::peers::Link;
 use cachewright_servers::names::TLS_AUTH_CLIENTS;
 use time::OffsetDateTime;
@@ -33,7 +32,7 @@ pub(crate) fn validate_certificates(fleet: &mut Fleet<'_>) {
 /// the certificate if that is selected, and otherwise its peer.
 fn faults_of_links(fleet: &Fleet<'_>, now: OffsetDateTime) -> Vec<(usize, CertificateFault)> {
     let mut faults = Vec::new();
-    for link in fleet.model.links().into_iter().filter(Link::uses_tls) {
+    for link in fleet.model.fleet().links().into_iter().filter(Link::uses_tls) {
         let Some(client) = fleet.declared_at(link.client) else { continue };
         let Some(server) = fleet.declared_at(link.server) else { continue };
         let mut handshakes = vec![(server, client, Usage::Server)];
@@ -84,7 +83,8 @@ fn check_own_connection(
     let Some(client) = &way.tls else { return Ok(()) };
     client.verify(&certificate, &way.address.host, now).map_err(CertificateFault::Untrusted)?;
 
-    let checks_clients = node.node.config().is_some_and(|config| !config.has_flag(TLS_AUTH_CLIENTS, "no"));
+    let checks_clients =
+        node.node.directives().is_some_and(|config| !config.has_flag(TLS_AUTH_CLIENTS, "no"));
     if !checks_clients {
         return Ok(());
     }

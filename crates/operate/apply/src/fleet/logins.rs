@@ -11,7 +11,7 @@ use cachewright_live::{
     local_address,
 };
 use cachewright_model::peers::{LinkKind, PeerCredentials};
-use cachewright_model::users::{Account, DEFAULT_USER};
+use cachewright_model::users::{DEFAULT_USER, User};
 use cachewright_model::{Secret, SecretSource, ServerConfig};
 use cachewright_servers::names::{AUTH_FILE, MASTERAUTH, PRIMARYAUTH, REQUIREPASS};
 
@@ -23,7 +23,7 @@ use crate::node::working_file::Transport;
 /// The first `USER:PASSWORD` in a memcached's auth file. Sending it reveals nothing, because it comes from that
 /// server's own host.
 fn first_login_in_auth_file(node: &DeclaredNode<'_>) -> Option<Credentials> {
-    let text = String::from_utf8(node.read(node.node.option(AUTH_FILE)?)?).ok()?;
+    let text = String::from_utf8(node.read(node.node.option_word(AUTH_FILE)?)?).ok()?;
     let (user, password) = text.lines().next()?.split_once(':')?;
     Some(Credentials { user: Some(user.to_owned()), password: Secret(password.into()) })
 }
@@ -182,7 +182,7 @@ pub(crate) fn refuses_peers_of(
         return false;
     }
     let sends_password = [MASTERAUTH, PRIMARYAUTH].into_iter().any(|name| node.node.setting(name).is_some());
-    let is_open = users.get(DEFAULT_USER).is_some_and(Account::is_open);
+    let is_open = users.get(DEFAULT_USER).is_some_and(User::is_open);
     if !sends_password && !is_open {
         return true;
     }
@@ -199,10 +199,9 @@ pub(crate) fn peer_logins(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Vec<(Cl
     }
     // A deployment without replicas has no replication link, but a new server still replicates from the one it
     // replaces.
-    let of_replicas = node.node.config().map(PeerCredentials::for_replication);
-    let monitoring = fleet.model.links().into_iter().find(|link| {
-        matches!(link.kind, LinkKind::Monitoring(_))
-            && std::ptr::eq(link.server.config.deployment, node.node.deployment)
+    let of_replicas = node.node.directives().map(PeerCredentials::for_replication);
+    let monitoring = fleet.model.fleet().links().into_iter().find(|link| {
+        matches!(link.kind, LinkKind::Monitoring(_)) && std::ptr::eq(link.server.set, node.node.set)
     });
     let of_sentinels = monitoring.and_then(|link| link.credentials());
     // The sentinels' secret may be known only to them, and they are not among the nodes of every run.

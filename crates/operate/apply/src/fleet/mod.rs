@@ -105,7 +105,7 @@ impl<'a> Fleet<'a> {
         trusted: &'a TrustedServers,
         connector: Option<&'a Connector<'a>>,
     ) -> Self {
-        let names: BTreeSet<String> = selected.iter().map(AnyNode::name).collect();
+        let names: BTreeSet<String> = selected.iter().map(|node| node.name()).collect();
         let groups: BTreeSet<String> =
             selected.iter().flat_map(|node| related_groups(model, &node.group_dir())).collect();
         let nodes = AnyNode::all(model).filter(|node| groups.contains(&node.group_dir()));
@@ -160,7 +160,7 @@ impl<'a> Fleet<'a> {
     }
 
     pub(crate) fn declared_at(&self, end: LinkEnd<'_>) -> Option<&DeclaredNode<'a>> {
-        self.declared(&end.config.deployment.dir_name(), &end.config.node.id.0)
+        self.declared(&end.set.dir_name(), &end.node.id.0)
     }
 
     pub fn observed(&self, group: &str, name: &str) -> Option<&ObservedNode<'a>> {

@@ -7,7 +7,6 @@
 
 use cachewright_change::running::certificate::{CertificateFault, HostCertificates, TlsFiles};
 use cachewright_live::{Authorities, Certificate, KeyError, Usage, key_password};
-use cachewright_model::ReadConfig;
 use cachewright_plan::UnitState;
 use cachewright_render::{CertificateRole, certificate_paths};
 use cachewright_servers::names::{SSL_KEY, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE};
@@ -83,13 +82,13 @@ impl DeclaredNode<'_> {
             Usage::Server => (files.certificate.as_ref()?, TLS_KEY_FILE),
         };
         // Only memcached has no `config`.
-        let key_path = match self.node.config() {
+        let key_path = match self.node.directives() {
             Some(config) => config.text(key_setting)?,
-            None => self.node.option(SSL_KEY)?,
+            None => self.node.option_word(SSL_KEY)?,
         };
         let key = self.read(key_path)?;
         // memcached can also read a key in DER format.
-        if self.node.config().is_some() && !String::from_utf8_lossy(&key).contains("PRIVATE KEY-----") {
+        if self.node.directives().is_some() && !String::from_utf8_lossy(&key).contains("PRIVATE KEY-----") {
             return Some(CertificateFault::NoKey(key_path.to_owned()));
         }
         match certificate.with_key(&key, key_password(&self.node, usage, &self.secrets).as_ref()) {

@@ -6,7 +6,7 @@
 //! with `data-dir-shared` in a *work directory* inside it, which is named after the port.
 
 use cachewright_model::spec::DeploymentSpec;
-use cachewright_model::{AnyNode, ReadConfig, ServerConfig};
+use cachewright_model::{AnyNode, ServerConfig};
 use cachewright_plan::DataFiles;
 use cachewright_render::required_files;
 use cachewright_servers::catalog::minor;
@@ -98,7 +98,7 @@ impl DeclaredNode<'_> {
     pub(crate) fn set_files_aside(&self, host: &dyn Host, which: Aside) -> Result<(), HostError> {
         let mut files = self.data_files(host)?;
         let dir = files.dir.clone();
-        let cluster_file = self.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE));
+        let cluster_file = self.node.directives().and_then(|config| config.text(CLUSTER_CONFIG_FILE));
         let required = required_files(&self.node);
         files.names.retain(|name| {
             let is_identity = name.contains(".conf") || Some(name.as_str()) == cluster_file;
@@ -119,11 +119,11 @@ impl DeclaredNode<'_> {
         if self.node.deployment.spec.shares_data_dir() {
             return Ok(());
         }
-        let wanted = self.node.config().and_then(|config| config.text(DBFILENAME));
+        let wanted = self.node.directives().and_then(|config| config.text(DBFILENAME));
         let Some(dir) = before.text(DIR) else { return Ok(()) };
         let Some(old) = before.text(DBFILENAME) else { return Ok(()) };
         let Some(new) = wanted else { return Ok(()) };
-        let [old, new] = [old.as_str(), new].map(|name| format!("{dir}/{name}"));
+        let [old, new] = [old, new].map(|name| format!("{dir}/{name}"));
         host.run(self.service(), &["sh", "-c", RENAME_IF_NEWER, "sh", &old, &new]).map(drop)
     }
 
@@ -191,13 +191,13 @@ impl DeclaredNode<'_> {
         versions.is_some_and(|(found, own)| {
             !own.can_load_rdb(found)
                 && !self.migrates_with_foreign_files()
-                && !self.node.config().is_some_and(|config| config.has_flag(RDB_VERSION_CHECK, "relaxed"))
+                && !self.node.directives().is_some_and(|config| config.has_flag(RDB_VERSION_CHECK, "relaxed"))
         })
     }
 
     /// The first bytes of the snapshot that the server will load. `None` with an AOF.
     fn snapshot_header(&self, host: &dyn Host, files: &DataFiles) -> Option<Vec<u8>> {
-        let config = self.node.config()?;
+        let config = self.node.directives()?;
         if config.bool_equals(APPENDONLY, true) {
             return None;
         }
@@ -230,7 +230,7 @@ impl DeclaredNode<'_> {
 
 /// Whether a file is one of the node's data files or working files. `name` is relative to the data directory.
 fn owns(node: &AnyNode<'_>, name: &str) -> bool {
-    let setting = |name| node.config().and_then(|config| config.text(name));
+    let setting = |name| node.directives().and_then(|config| config.text(name));
     let spec = &node.deployment.spec;
     match name.split_once('/') {
         // In a shared directory, only the parts of its own append-only file, such as `appendonly.aof.1.base.rdb`.

@@ -35,7 +35,7 @@ use cachewright_change::running::DriftContext;
 use cachewright_change::running::certificate::HostCertificates;
 use cachewright_change::{Action, Change, Subject};
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Model, ReadConfig, Service};
+use cachewright_model::{AnyNode, Model, Service};
 use cachewright_plan::{ObservedNode, OnHost};
 use cachewright_render::{Artifact, NodeLayout, scripts, start_stamp};
 use cachewright_servers::catalog::Release;
@@ -163,7 +163,7 @@ impl<'m> DeclaredNode<'m> {
 
     /// The spec's `cluster-config-file`: an absolute path, or one in the data directory.
     pub(crate) fn cluster_file(&self) -> &str {
-        self.node.config().and_then(|config| config.text(CLUSTER_CONFIG_FILE)).unwrap_or("nodes.conf")
+        self.node.directives().and_then(|config| config.text(CLUSTER_CONFIG_FILE)).unwrap_or("nodes.conf")
     }
 
     /// The path of one of our own files, such as the working file.

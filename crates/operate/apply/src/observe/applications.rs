@@ -6,7 +6,7 @@ use cachewright_diagnostic::output::terminal::{BOLD, TerminalText};
 use cachewright_live::{Address, declared_address};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Node, ReadConfig, Topology, User};
+use cachewright_model::{AnyNode, Deployment, Node, Topology, User};
 use cachewright_plan::Group;
 use cachewright_servers::names::{ENABLE_SSL, REQUIREPASS, TLS_AUTH_CLIENTS};
 
@@ -33,7 +33,7 @@ impl Fleet<'_> {
                 page.paragraph(&format!("  {label:<19}"), &value, Style::new());
             }
         }
-        if deployments.clone().any(Deployment::is_server) {
+        if deployments.clone().any(|deployment| deployment.is_server()) {
             page.line("For code, and settings for retries, see `cachewright explain connect`.");
         }
         page.text
@@ -51,11 +51,8 @@ impl Fleet<'_> {
             ];
             rows.extend(requirepass(sentinels).map(|secret| ("sentinel password", describe(secret))));
             if let Some(address) = self.model.proxy_address(deployment) {
-                let place = if deployment.platform().has_hosts() {
-                    ", where HAProxy runs its haproxy.cfg"
-                } else {
-                    ""
-                };
+                let place =
+                    if deployment.platform.has_hosts() { ", where HAProxy runs its haproxy.cfg" } else { "" };
                 rows.push(("or only the proxy", format!("{address}{place}")));
             }
             return rows;
@@ -121,7 +118,8 @@ fn logins(deployment: &Deployment) -> Vec<(&'static str, String)> {
         rows.push(("user", "one from the server's password file".to_owned()));
     }
     if let Some(tls) = node.tls() {
-        let needs_certificate = node.config().is_some_and(|config| config.has_flag(TLS_AUTH_CLIENTS, "yes"));
+        let needs_certificate =
+            node.directives().is_some_and(|config| config.has_flag(TLS_AUTH_CLIENTS, "yes"));
         rows.push(("TLS", if needs_certificate { "on, with a client certificate" } else { "on" }.to_owned()));
         rows.extend(tls.ca_cert_file.as_ref().map(|path| ("CA on the servers", path.value.clone())));
         rows.extend(tls.server_name.as_ref().map(|name| ("server name", name.value.clone())));
@@ -133,9 +131,7 @@ fn logins(deployment: &Deployment) -> Vec<(&'static str, String)> {
 
 fn is_for_applications(deployment: &Deployment, user: &User) -> bool {
     let is_internal = user.derived_from.is_some() && user.name.value != DEFAULT_USER;
-    deployment.permissions(user).enabled
-        && !is_internal
-        && deployment.exporter_user() != Some(&user.name.value)
+    user.permissions().enabled && !is_internal && deployment.exporter_user() != Some(&user.name.value)
 }
 
 fn describe_user(user: &User) -> String {
@@ -147,7 +143,7 @@ fn describe_user(user: &User) -> String {
 }
 
 fn requirepass(deployment: &Deployment) -> Option<&SecretRef> {
-    deployment.setting(deployment.nodes.first()?, REQUIREPASS)?.secret()
+    deployment.nodes.first()?.config.setting(REQUIREPASS)?.secret()
 }
 
 fn describe(secret: &SecretRef) -> String {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cachewright_change::compatibility::Compatibility;
 use cachewright_live::ServerState;
 use cachewright_live::contents::Contents;
-use cachewright_model::{NoSecrets, ReadConfig, ServerConfig};
+use cachewright_model::{NoSecrets, ServerConfig};
 
 use super::scope::Scope;
 use crate::Error;
@@ -64,8 +64,9 @@ fn predecessors<'f>(fleet: &'f Fleet<'_>, node: &DeclaredNode<'_>) -> Vec<(&'f S
         && let Some(running) = own.server()
     {
         // A server that comes back empty has nothing to load.
-        let keeps_data =
-            deployment.has_replicas() || node.node.saves_data() || running.config.persists() != Some(false);
+        let keeps_data = deployment.has_replicas()
+            || node.node.config.saves_data()
+            || running.config.persists() != Some(false);
         return if keeps_data { vec![(&own.name, running)] } else { Vec::new() };
     }
     if deployment.is_standalone() {

@@ -10,7 +10,7 @@ use cachewright_live::{
 };
 use cachewright_model::peers::Endpoint;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Model, ReadConfig, SecretSource, is_loopback};
+use cachewright_model::{AnyNode, Model, SecretSource, is_loopback};
 use cachewright_plan::{ObservedNode, OnHost, UnitState};
 use cachewright_servers::names::{DBFILENAME, DIR, ENABLE_SSL, REQUIREPASS};
 
@@ -228,7 +228,9 @@ impl Probe<'_> {
             on_host.foreign_unit = match pid {
                 Some(pid) => host.unit_of(&pid.to_string())?,
                 // A server that only listens on loopback does not answer us, but would keep ours from starting.
-                None if Endpoint::from_node(self.model, &node.node).accepts_on_loopback("127.0.0.1") => {
+                None if Endpoint::from_node(self.model.host(node.node.host()), &node.node)
+                    .accepts_on_loopback("127.0.0.1") =>
+                {
                     host.unit_on_port(Ipv4Addr::LOCALHOST, node.node.first_port())?
                 }
                 None => None,
@@ -236,7 +238,7 @@ impl Probe<'_> {
             on_host.stopped_rival = host.stopped_unit_on_port(node.node.first_port())?;
             if pid.is_none()
                 && node.node.deployment.is_server()
-                && let Some(config) = node.node.config()
+                && let Some(config) = node.node.directives()
                 && let Some((dir, name)) = config.text(DIR).zip(config.text(DBFILENAME))
             {
                 on_host.units_with_snapshot = host.units_with_snapshot(dir, name)?;

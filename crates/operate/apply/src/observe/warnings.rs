@@ -2,7 +2,6 @@
 //! that are new. To recognize new ones, each install stores the node's warnings of that time beside its files.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::ReadConfig;
 use cachewright_model::users::replication_rules;
 use cachewright_servers::names::MASTERUSER;
 use cachewright_servers::text::acl::AclRule;
@@ -31,9 +30,9 @@ impl Fleet<'_> {
         for DeclaredNode { node, .. } in self.nodes.iter().filter(|node| node.is_selected) {
             let deployment = node.deployment;
             let target = node.target();
-            let name = node.config().and_then(|config| config.text(MASTERUSER));
+            let name = node.directives().and_then(|config| config.text(MASTERUSER));
             let Some(user) = name.and_then(|name| deployment.user(name)) else { continue };
-            let permissions = deployment.permissions(user);
+            let permissions = user.permissions();
             let mut rules = Vec::new();
             for rule in
                 replication_rules(target.engine, target.release().versions.first, deployment.in_cluster())

@@ -124,7 +124,7 @@ fn check_new_ports(
         return Ok(Vec::new());
     };
     let mut addresses = vec![Ipv4Addr::UNSPECIFIED];
-    if Endpoint::from_node(fleet.model, &node.node).accepts_on_loopback("127.0.0.1") {
+    if Endpoint::from_node(fleet.model.host(node.node.host()), &node.node).accepts_on_loopback("127.0.0.1") {
         addresses.push(Ipv4Addr::LOCALHOST);
     }
     let mut problems = Vec::new();
@@ -174,7 +174,7 @@ fn changes_setting(fleet: &Fleet<'_>, group: &str, name: &str, setting: &str) ->
 /// that, because two secrets may have the same value.
 fn check_peer_passwords(fleet: &Fleet<'_>, steps: &[Step]) -> BTreeSet<HostProblem> {
     let mut problems = BTreeSet::new();
-    for link in fleet.model.links() {
+    for link in fleet.model.fleet().links() {
         let Some(client) = fleet.declared_at(link.client) else { continue };
         let Some(server) = fleet.declared_at(link.server) else { continue };
         let Some(PeerCredentials { user, password: Some(password) }) = link.credentials() else {

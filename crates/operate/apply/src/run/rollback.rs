@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use cachewright_change::Risk;
 use cachewright_live::Masked;
-use cachewright_model::ReadConfig;
 use cachewright_plan::{Operation, Step};
 use cachewright_servers::names::LOGFILE;
 
@@ -45,7 +44,7 @@ fn unfinished_runs(fleet: &Fleet<'_>) -> BTreeSet<String> {
 /// ones to the second.
 fn log(fleet: &Fleet<'_>, node: &DeclaredNode<'_>, host: &dyn Host) -> Masked {
     let unit_log = host.log(&node.layout.unit);
-    let path = match node.node.config().and_then(|config| config.text(LOGFILE)) {
+    let path = match node.node.directives().and_then(|config| config.text(LOGFILE)) {
         None | Some("") => return unit_log,
         Some(path) if path.starts_with('/') => path.to_owned(),
         Some(name) => format!("{}/{name}", node.layout.data_dir.as_deref().unwrap_or_default()),

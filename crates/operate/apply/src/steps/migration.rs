@@ -16,7 +16,6 @@ use std::time::{Duration, Instant};
 use cachewright_change::compatibility::{DataFormat, describe_keys};
 use cachewright_diagnostic::pluralize;
 use cachewright_live::redis::RedisClient;
-use cachewright_model::ReadConfig;
 use cachewright_plan::{Group, Member, ObservedNode, RestartReason};
 use cachewright_servers::names::{
     APPENDONLY, CLUSTER_REPLICA_NO_FAILOVER, DBFILENAME, DIR, RDB_VERSION_CHECK, REPLICA_PRIORITY,
@@ -40,7 +39,7 @@ const MIN_WATCH: Duration = Duration::from_secs(3);
 
 /// The `CONFIG SET` that gives a setting its value from the spec.
 fn reset_command(node: &DeclaredNode<'_>, name: &str) -> Option<Vec<Vec<u8>>> {
-    let value = node.node.config()?.value(name)?.to_string();
+    let value = node.node.directives()?.value(name)?.to_string();
     Some(words(&["CONFIG", "SET", name, &value]))
 }
 

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use cachewright_live::ClientError;
 use cachewright_live::redis::RedisClient;
-use cachewright_model::{ReadConfig, ServerConfig};
+use cachewright_model::ServerConfig;
 use cachewright_plan::{Group, ObservedNode};
 
 use crate::Console;

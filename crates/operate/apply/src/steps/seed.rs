@@ -1,7 +1,7 @@
 //! Gives a node its role at its first start in our unit.
 
+use cachewright_model::NodeKind;
 use cachewright_model::peers::Address;
-use cachewright_model::{NodeKind, ReadConfig};
 use cachewright_plan::{Group, GroupKind, ObservedNode};
 use cachewright_servers::names::{
     APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_DATABASES, DATABASES, DBFILENAME,

@@ -2,6 +2,7 @@
 
 use cachewright_change::running::monitor_commands;
 use cachewright_live::redis::RedisClient;
+use cachewright_model::Server;
 use cachewright_model::{AnyNode, Topology};
 use cachewright_plan::Group;
 
@@ -34,7 +35,7 @@ pub(super) fn monitor(
     // Build all commands first, because a missing secret must not leave the sentinels without any primary.
     let mut jobs = Vec::new();
     for node in watchers.iter().filter_map(|name| fleet.declared(&set, name)) {
-        let AnyNode { deployment: sentinels, node: sentinel } = node.node;
+        let AnyNode { deployment: sentinels, server: Server { node: sentinel, .. } } = node.node;
         if let Some(Topology::Sentinel { monitor, .. }) =
             fleet.deployment(&group.name).map(|deployment| &deployment.topology)
         {

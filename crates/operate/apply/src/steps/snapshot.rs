@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use cachewright_change::Risk;
-use cachewright_model::{ReadConfig, ServerConfig};
+use cachewright_model::ServerConfig;
 use cachewright_plan::{Group, Member, ObservedNode, Operation, Step};
 use cachewright_render::scripts;
 use cachewright_servers::names::{APPENDONLY, CLUSTER_CONFIG_FILE, DBFILENAME, DIR};
@@ -66,13 +66,13 @@ pub(super) fn keep_snapshot(
     let data_dir = setting(DIR)?;
     let cluster_file = match config.text(CLUSTER_CONFIG_FILE) {
         _ if !group.is_cluster() => String::new(),
-        Some(name) => name,
+        Some(name) => name.to_owned(),
         // Redis 6 does not report it. If the spec has another name than the server, the copy fails.
         None => node.cluster_file().to_owned(),
     };
     let working_file = node.layout.working_file().ok_or_else(unknown)?;
     // The shell assignments at the top of `restore.sh`.
-    let variables = [("data", &data_dir), ("working", &working_file), ("snapshot", &dir)]
+    let variables = [("data", data_dir), ("working", &working_file), ("snapshot", &dir)]
         .map(|(name, value)| shell::quote(value).map(|value| format!("{name}={value}\n")));
     let variables = variables.into_iter().collect::<Result<String, _>>().map_err(|_| unknown())?;
 

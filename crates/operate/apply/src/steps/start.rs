@@ -2,7 +2,6 @@
 
 use std::sync::atomic::Ordering;
 
-use cachewright_model::ReadConfig;
 use cachewright_plan::{Group, Member, ObservedNode, RestartReason, Status, Step, UnitState};
 use cachewright_servers::names::{SAVE, SHUTDOWN_ON_SIGTERM};
 use cachewright_servers::value::Value;

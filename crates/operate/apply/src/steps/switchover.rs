@@ -280,7 +280,7 @@ fn settle_old_primary(
     to: &str,
 ) -> Result<(), StepError> {
     let node = fleet.declared(&group.name, to).ok_or_else(|| StepError::NotConnected(to.to_owned()))?;
-    let config = node.node.config();
+    let config = node.node.directives();
     let identity = old.identity()?;
     let release = Release { engine: identity.engine, versions: VersionRange::exactly(identity.version) };
     let mut can_follow =

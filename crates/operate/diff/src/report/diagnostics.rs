@@ -4,7 +4,6 @@ use cachewright_change::{Change, Subject, wording};
 use cachewright_diagnostic::output::ci;
 use cachewright_diagnostic::output::ci::{CiFormat, RepositoryPath, Suite};
 use cachewright_diagnostic::{Diagnostic, Level, Location, Rule, Sources, Tag, builtin};
-use cachewright_model::AnyNode;
 
 use super::{DeploymentSection, DiffReport, EnvironmentReport, sections};
 use crate::rules::{NEEDS_RESTART, PLANNED_CHANGE, RISKY_CHANGE};
@@ -54,7 +53,7 @@ fn suite(report: &DiffReport<'_>, name: &str, section: DeploymentSection<'_>) ->
     let mut diagnostics = Vec::new();
     let mut all_nodes = Vec::new();
     for group in section.groups {
-        let nodes: Vec<String> = group.nodes.iter().map(AnyNode::name).collect();
+        let nodes: Vec<String> = group.nodes.iter().map(|node| node.name()).collect();
         // The list of changed files only matters if nothing else explains it.
         let changes = group
             .changes

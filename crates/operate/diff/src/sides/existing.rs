@@ -38,7 +38,7 @@ impl StackComparison {
     /// `release` is the version to assume for servers that do not state theirs.
     pub fn new(old: Stack, new: Stack, release: Option<Release>, today: Date) -> Self {
         let results = [&old, &new].map(|stack| check_stack(stack, release, today));
-        Self::from_checked([old, new], results, release, today)
+        Self::from_checked([old, new], results, release)
     }
 
     /// Like [`StackComparison::new`], with the results of `check` for both stacks.
@@ -46,7 +46,6 @@ impl StackComparison {
         [old, new]: [Stack; 2],
         [mut old_result, mut new_result]: [Compiled; 2],
         release: Option<Release>,
-        today: Date,
     ) -> Self {
         let assumed = assumed_release(&new_result);
         // A server without a version gets the version of the same server on the other side. Otherwise, its defaults
@@ -62,8 +61,8 @@ impl StackComparison {
                 .or(counterpart.and_then(|other| other.release))
                 .or_else(|| stated_release(server, assumed))
         };
-        let old = Fleet::assuming(old, |server: &ExistingServer| release_of(server, &new_releases), today);
-        let new = Fleet::assuming(new, |server: &ExistingServer| release_of(server, &old_releases), today);
+        let old = Fleet::assuming(old, |server: &ExistingServer| release_of(server, &new_releases));
+        let new = Fleet::assuming(new, |server: &ExistingServer| release_of(server, &old_releases));
 
         for result in [&mut old_result, &mut new_result] {
             drop_uncounted_peers(result);
@@ -238,7 +237,7 @@ impl UpgradeRequest<'_> {
         // `Fleet::new` fails for a version that the catalog lacks. `diff` goes on with an assumed one, but `upgrade`
         // would have nothing to say.
         for side in [stack, &upgraded] {
-            Fleet::new(side.clone(), self.from, today).map_err(CompareError::Fleet)?;
+            Fleet::new(side.clone(), self.from).map_err(CompareError::Fleet)?;
         }
         let mut comparison = StackComparison::new(stack.clone(), upgraded, self.from, today);
         let [old, new] =

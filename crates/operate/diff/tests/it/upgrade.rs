@@ -43,7 +43,7 @@ impl ServerRun {
             LocalFleet::render(&SpecFiles::default().with_file(path, spec), path, Some(Passwords::default()));
         let fleet = fleet.unwrap_or_else(|reason| panic!("{server}: {reason}"));
         let deployment = &fleet.model.deployments[0];
-        let data = PathBuf::from(text_setting(deployment, &deployment.nodes[0], "dir").unwrap());
+        let data = PathBuf::from(text_setting(&deployment.nodes[0], "dir").unwrap());
         let instance = fleet.launch(server, deployment, &deployment.nodes[0]).start();
         let mut config = instance.config_get_all();
         // `CONFIG GET *` leaves these out.

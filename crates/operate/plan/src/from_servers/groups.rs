@@ -14,7 +14,7 @@ use cachewright_live::{
     Role,
 };
 use cachewright_model::peers::{Address, Endpoint};
-use cachewright_model::{AnyNode, Model, Monitor, ReadConfig, SLOT_COUNT, ServerConfig, Topology};
+use cachewright_model::{AnyNode, Model, Monitor, SLOT_COUNT, ServerConfig, Topology};
 use cachewright_render::NodeLayout;
 use cachewright_servers::names::CLIENT_RECONFIG_SCRIPT;
 use cachewright_servers::names::{
@@ -461,15 +461,15 @@ fn compare_with_spec(member: &mut Member, model: &Model, server: &ObservedNode<'
     // A running server keeps its keys over a restart if it stays in its directory, and saves already or will be made
     // to before the restart.
     let keeps_files = keeps_data_dir && (server.is_saving_data() || member.work.changes_persistence());
-    member.data.survives_restart = node.saves_data() && (keeps_files || is_stopped);
+    member.data.survives_restart = node.config.saves_data() && (keeps_files || is_stopped);
     // Only a snapshot has the replication offset, and a server with an AOF does not load its snapshot.
-    let loads_snapshot = node.config().is_some_and(|config| {
+    let loads_snapshot = node.directives().is_some_and(|config| {
         // Nor does a cluster replica with several databases: see `skip_snapshot_of_replica` in data-files.sh.
         let databases: u32 = config.number_as(CLUSTER_DATABASES).unwrap_or(1);
         config.is_rdb_only() && !(node.deployment.in_cluster() && databases > 1)
     });
     member.data.loses_offset = !member.data.survives_restart || !loads_snapshot;
-    let keeps_sync_file = node.config().is_some_and(|config| {
+    let keeps_sync_file = node.directives().is_some_and(|config| {
         config.persists() == Some(false) && !config.bool_equals(RDB_DEL_SYNC_FILES, true)
     });
     member.data.may_resume = !member.data.loses_offset || (keeps_data_dir && keeps_sync_file);

@@ -22,9 +22,9 @@ use cachewright_live::{
     ClusterNodes, Error, ErrorKind, Instance, ListedReplica, NodeState, Observed, ServerState, SetMember,
 };
 use cachewright_model::peers::{Address, Endpoint};
-use cachewright_model::users::{Account, DEFAULT_USER};
+use cachewright_model::users::{DEFAULT_USER, User};
 use cachewright_model::{
-    AnyNode, Listeners, Model, NoSecrets, NodeKind, ReadConfig, ServerConfig, is_loopback, sentinels_dir,
+    AnyNode, Listeners, Model, NoSecrets, NodeKind, ServerConfig, is_loopback, sentinels_dir,
 };
 use cachewright_render::{NodeLayout, client_files};
 use cachewright_servers::catalog::{Engine, Release, Version, VersionRange};
@@ -194,7 +194,7 @@ impl OnHost {
 
 impl<'m> ObservedNode<'m> {
     pub fn new(model: &Model, node: AnyNode<'m>, state: NodeState, changes: Vec<Change>) -> Self {
-        let mut endpoint = Endpoint::from_node(model, &node);
+        let mut endpoint = Endpoint::from_node(model.host(node.host()), &node);
         // During a move to or from TLS, its peers may still use a port that has left the spec.
         if let Some(listeners) = state.config().ok().and_then(Listeners::from_config)
             && node.deployment.is_server()
@@ -437,7 +437,7 @@ impl<'m> ObservedNode<'m> {
             Error::Unsupported(_) => true,
             Error::NoAuth if node.setting(ENABLE_SASL).is_some() => true,
             // The user of ssh may not be allowed to use the socket.
-            Error::ConnectionLost(_) if node.option(UNIX_SOCKET).is_some() => true,
+            Error::ConnectionLost(_) if node.option_word(UNIX_SOCKET).is_some() => true,
             Error::Timeout => false,
             // It may still have a certificate, a login or a socket that has left the spec.
             _ => host.has_old_stamp,
@@ -477,11 +477,11 @@ impl<'m> ObservedNode<'m> {
         // The server knows best, because it has resolved symbolic links.
         let current = match self.config().and_then(|config| config.text(DIR)) {
             Some(reported) => reported,
-            None => self.on_host.as_ref()?.other_data_dir.clone()?,
+            None => self.on_host.as_ref()?.other_data_dir.as_ref()?,
         };
         let wanted = NodeLayout::new(model, node).data_dir?;
         // A plain file may have a relative path, which says nothing.
-        (current.starts_with('/') && Path::new(&current) != Path::new(&wanted)).then_some(current)
+        (current.starts_with('/') && Path::new(&current) != Path::new(&wanted)).then(|| current.to_owned())
     }
 
     /// Whether it is someone else's server that leaves nothing behind in its directory, such as the empty one that an
@@ -499,7 +499,10 @@ impl<'m> ObservedNode<'m> {
     fn saved(&self) -> Saved {
         match &self.on_host {
             // The snapshot of a server that saves nothing is left over from a sync.
-            Some(host) if !host.has_saved_data || !self.node.as_ref().is_some_and(AnyNode::saves_data) => {
+            Some(host)
+                if !host.has_saved_data
+                    || !self.node.as_ref().is_some_and(|node| node.config.saves_data()) =>
+            {
                 Saved::Nothing
             }
             Some(host) if !host.has_unsaved_writes => Saved::Everything,
@@ -573,13 +576,13 @@ impl<'m> ObservedNode<'m> {
         let (&last, _) = self.state.observed()?.counters.databases.last_key_value()?;
         // A server without files or replicas restarts empty, and so loads no database. That does not hold for a server
         // that leaves the spec: its keys are copied, whether or not they are saved.
-        if self.node.is_some() && !node.saves_data() && !node.deployment.has_replicas() {
+        if self.node.is_some() && !node.config.saves_data() && !node.deployment.has_replicas() {
             return None;
         }
         let count: u32 = if node.deployment.in_cluster() {
-            node.config()?.number_as(CLUSTER_DATABASES).unwrap_or(1)
+            node.directives()?.number_as(CLUSTER_DATABASES).unwrap_or(1)
         } else {
-            node.config()?.number_as(DATABASES)?
+            node.directives()?.number_as(DATABASES)?
         };
         (last >= count).then_some(last)
     }
@@ -608,7 +611,7 @@ impl<'m> ObservedNode<'m> {
         }
 
         if let Some(old) = self.listeners()
-            && let Some(new) = successor.config().and_then(|config| Listeners::from_config(&config))
+            && let Some(new) = successor.directives().and_then(|config| Listeners::from_config(&config))
             && (old.tls_replication != new.tls_replication || old.tls_cluster != new.tls_cluster)
         {
             work.kinds.push(ChangeKind::Tls);
@@ -655,7 +658,7 @@ impl<'m> ObservedNode<'m> {
             accepts_requirepass: self.accepts_requirepass,
             // A server gets the persistence of the spec before it restarts.
             loads_data: self.server().is_some()
-                && (self.is_saving_data() || node.saves_data() || node.deployment.has_replicas()),
+                && (self.is_saving_data() || node.config.saves_data() || node.deployment.has_replicas()),
             is_migrating: self.on_host.as_ref().is_some_and(|host| host.is_migrating),
             tls_move: self.config().and_then(|config| TlsMove::new(config, &config.target, node)),
             ..Circumstances::default()
@@ -755,14 +758,14 @@ fn needs_no_password(model: &Model, node: &AnyNode<'_>) -> bool {
         return false;
     }
     let users = ServerConfig::from_node(model, node, *node.target(), &NoSecrets).users;
-    users.get(DEFAULT_USER).is_some_and(Account::is_open)
+    users.get(DEFAULT_USER).is_some_and(User::is_open)
 }
 
 /// The risks of changing the ports of a sentinel. A sentinel does not report its ports, so they are not among its
 /// changes.
 fn sentinel_port_risks(old: Option<Listeners>, node: &AnyNode<'_>) -> Vec<Warning> {
     let Some(old) = old else { return Vec::new() };
-    let Some(new) = node.config().and_then(|config| Listeners::from_config(&config)) else {
+    let Some(new) = node.directives().and_then(|config| Listeners::from_config(&config)) else {
         return Vec::new();
     };
     let mut risks = Vec::new();

@@ -5,13 +5,14 @@
 //! - The planner does no I/O, so it first estimates the size of each slot. [`unmeasured_slots`] lists the slots that
 //!   `apply` must *measure* before it plans again.
 
+use cachewright_model::ServerConfig;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
 
 use cachewright_change::Risk;
 use cachewright_change::risks::Harm;
 use cachewright_live::Observed;
-use cachewright_model::{ReadConfig, Slots};
+use cachewright_model::Slots;
 use cachewright_servers::names::{IMPORT_MODE, MAXMEMORY, MAXMEMORY_POLICY};
 
 use crate::group::{Group, Member};
@@ -62,7 +63,7 @@ pub enum Evictable {
 }
 
 impl Evictable {
-    pub(crate) fn from_config(config: &impl ReadConfig) -> Self {
+    pub(crate) fn from_config(config: &ServerConfig) -> Self {
         // Valkey then acts as with `noeviction` (`performEvictions` in evict.c).
         if config.bool_equals(IMPORT_MODE, true) {
             return Evictable::Nothing;

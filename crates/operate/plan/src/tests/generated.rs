@@ -285,7 +285,7 @@ impl Spec {
 /// The names of the servers that stay, and save their keys.
 fn persistent_servers(old: &Spec, new: &Spec) -> BTreeSet<String> {
     let mut pairs = same_servers(&old.model, &new.model);
-    pairs.retain(|(_, node)| node.deployment.is_server() && node.saves_data());
+    pairs.retain(|(_, node)| node.deployment.is_server() && node.config.saves_data());
     pairs.iter().map(|(_, node)| node.id().to_string()).collect()
 }
 

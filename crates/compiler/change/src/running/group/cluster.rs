@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_live::{ClusterNode, ObservedSet, RequestError, Role, ServerState};
 use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
-use cachewright_model::{Deployment, Node, NodeId, ReadConfig, SLOT_COUNT, Shard, Slots, Topology};
+use cachewright_model::{Deployment, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
 use cachewright_servers::names::{CLUSTER_ALLOW_REPLICA_MIGRATION, CLUSTER_ENABLED};
 
 use super::roles::{ObservedServer, broken_link_advice, explain_link};
@@ -122,7 +122,7 @@ impl<'s> ClusterComparison<'s> {
 
     /// Without our units, `apply` only changes roles, members and slots, and must be told so.
     fn apply_command(&self) -> &'static str {
-        if self.deployment.platform().has_units() { "apply" } else { "apply --no-ssh" }
+        if self.deployment.platform.has_units() { "apply" } else { "apply --no-ssh" }
     }
 
     /// The nodes that answered, followed by the nodes that are only known from their replies.

@@ -8,6 +8,7 @@ mod passwords;
 pub(crate) mod roles;
 mod states;
 
+use cachewright_model::Server;
 use std::collections::BTreeMap;
 
 use cachewright_live::{NodeState, ObservedSet};
@@ -21,7 +22,7 @@ use crate::running::NodeReport;
 pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
     let mut groups: BTreeMap<&str, (&Deployment, Vec<ObservedServer<'_>>)> = BTreeMap::new();
     for (index, (node, state)) in states.iter().enumerate() {
-        let AnyNode { deployment, node } = *node;
+        let AnyNode { deployment, server: Server { node, .. } } = *node;
         if let NodeState::Server(reported) = state
             && deployment.is_server()
             && deployment.managed.is_none()

@@ -6,9 +6,10 @@
 //! deployment.
 
 use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, SetMember};
+use cachewright_model::Server;
 use cachewright_model::peers::Endpoint;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, Deployment, Model, Monitor, Node, Setting, SettingValue, User};
+use cachewright_model::{AnyNode, ConfigValue, Deployment, Model, Monitor, Node, Setting, User};
 use cachewright_servers::catalog::sentinel::directive;
 use cachewright_servers::names::{
     AUTH_PASS, AUTH_USER, DENY_SCRIPTS_RECONFIG, PARALLEL_SYNCS, REPLICA_ANNOUNCED,
@@ -27,7 +28,7 @@ use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, State, Su
 pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
     let by_name = StateIndex::new(states);
     for (index, (node, state)) in states.iter().enumerate() {
-        let AnyNode { deployment: set, node: sentinel } = *node;
+        let AnyNode { deployment: set, server: Server { node: sentinel, .. } } = *node;
         let NodeState::Sentinel(reported) = state else { continue };
         let Some(Ok(monitored)) = &reported.observed.monitored else { continue };
         let mut found = Vec::new();
@@ -37,7 +38,7 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
                 model,
                 sentinel_set: set,
                 sentinel,
-                endpoint: Endpoint::from_node(model, node),
+                endpoint: Endpoint::from_node(model.host(node.host()), &node),
                 deployment,
                 initial_primary,
                 monitor,
@@ -98,14 +99,14 @@ impl<'s> MonitorComparison<'s> {
     /// open connections outlive the old one, so the mistake would only show at the next failover. On other platforms,
     /// a restart gives it the new password.
     fn password_change(&self, reports: &[NodeReport<'_>]) -> Option<Change> {
-        if !self.deployment.platform().has_plain_files() {
+        if !self.deployment.platform.has_plain_files() {
             return None;
         }
         let settings = &self.monitor.settings;
-        let login = self.monitor.login(self.sentinel_set);
+        let login = self.sentinel_set.login_for(self.monitor);
         let password =
             settings.get(AUTH_PASS).and_then(Setting::secret).or(login.map(|login| &login.password.value))?;
-        let user = settings.get(AUTH_USER).and_then(Setting::first_arg);
+        let user = settings.get(AUTH_USER).and_then(Setting::first_word);
         let user =
             user.or(login.and_then(|login| Some(login.user.as_ref()?.as_str()))).unwrap_or(DEFAULT_USER);
         let servers = reports.iter().filter(|report| report.node.owner() == self.deployment.owner());
@@ -267,7 +268,7 @@ impl<'s> MonitorComparison<'s> {
     /// Whether a sentinel should know a replica. Not if the replica is not announced, or if a problem with it is
     /// reported already: it could not be checked, or does not replicate from the primary.
     fn should_know_replica(&self, node: &Node, primary: &Node) -> bool {
-        let announced = self.deployment.setting(node, REPLICA_ANNOUNCED);
+        let announced = node.config.setting(REPLICA_ANNOUNCED);
         if announced.is_some_and(|setting| setting.value == NOT_ANNOUNCED) {
             return false;
         }
@@ -403,7 +404,7 @@ pub fn monitor_commands(
     let mut commands = vec![ServerCommand::new(["SENTINEL", "MONITOR", name, host, port, &quorum])];
     // Settings of the deployment take precedence over the credentials of the sentinel set.
     let is_overridden = |option: &str| monitor.settings.get(option).is_some();
-    if let Some(login) = monitor.login(sentinel_set) {
+    if let Some(login) = sentinel_set.login_for(monitor) {
         if !is_overridden(AUTH_USER)
             && let Some(user) = &login.user
         {
@@ -420,17 +421,14 @@ pub fn monitor_commands(
         let Some(option) = facts.and_then(|facts| facts.sentinel_set) else { continue };
         // `SENTINEL SET` refuses a `parallel-syncs` below 1, but a file may have it.
         // So it remains a difference until the sentinel restarts.
-        let is_below_one =
-            setting.first_arg().and_then(|text| text.parse::<i64>().ok()).is_some_and(|number| number < 1);
+        let is_below_one = setting.number().is_some_and(|number| number < 1);
         if setting.name == PARALLEL_SYNCS && is_below_one {
             continue;
         }
         if let Some(secret) = setting.secret() {
             commands.push(sentinel_set_command(name, option).password("", secret));
-        } else if scripts_allowed(sentinel_set, sentinel)
-            || !facts.is_some_and(|facts| facts.scripts_must_be_allowed)
-        {
-            commands.extend(setting.lines().iter().map(|arguments| {
+        } else if scripts_allowed(sentinel) || !facts.is_some_and(|facts| facts.scripts_must_be_allowed) {
+            commands.extend(setting.words.iter().map(|arguments| {
                 let words = [sentinel_set_command(name, option).args, arguments.clone()].concat();
                 ServerCommand { args: words, ..ServerCommand::default() }
             }));
@@ -444,13 +442,15 @@ fn sentinel_set_command(master_name: &str, option: &str) -> ServerCommand {
     ServerCommand::new(["SENTINEL", "SET", master_name, option])
 }
 
-fn scripts_allowed(set: &Deployment, sentinel: &Node) -> bool {
-    let settings = set.global_directives_for(sentinel);
-    settings.iter().any(|setting| setting.name == DENY_SCRIPTS_RECONFIG && setting.first_arg() == Some("no"))
+fn scripts_allowed(sentinel: &Node) -> bool {
+    sentinel
+        .config
+        .sentinel_directive(DENY_SCRIPTS_RECONFIG)
+        .is_some_and(|setting| setting.is(&Value::Bool(false)))
 }
 
 /// `replica-announced no`.
-const NOT_ANNOUNCED: SettingValue = SettingValue::Value(Value::Bool(false));
+const NOT_ANNOUNCED: ConfigValue = ConfigValue::Known(Value::Bool(false));
 
 /// The members other than `node`, in the order of the spec.
 fn members_except<'m, 'a>(set: &'m ObservedSet<'a>, node: &Node) -> Vec<&'m SetMember<'a>> {

@@ -20,7 +20,7 @@ pub(super) fn compare(
     servers: &[ObservedServer<'_>],
     reports: &mut [NodeReport<'_>],
 ) {
-    for user in &deployment.users {
+    for user in deployment.users.iter() {
         let subject = Subject::User(user.name.value.clone());
         let mut groups: BTreeMap<Hashes<'_>, Vec<usize>> = BTreeMap::new();
         for server in servers {

@@ -178,7 +178,7 @@ impl ReplicationComparison<'_> {
 
     /// Completes the difference of a server that acts as a primary, although `primary` is the real one.
     fn second_primary(&self, change: Change, server: &ObservedServer<'_>, primary: &Node) -> Change {
-        let note = if self.deployment.is_monitored() && self.deployment.platform().has_plain_files() {
+        let note = if self.deployment.is_monitored() && self.deployment.platform.has_plain_files() {
             "a server starts as a primary on a new file. The sentinels make it a replica within 20 seconds, unless \
              they do not know it yet"
         } else {

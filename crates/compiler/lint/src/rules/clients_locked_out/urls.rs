@@ -1,16 +1,14 @@
 //! Compares the URL of an application with its server, in the order in which a connection fails: host, port, TLS, login.
 
+use crate::Context;
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::ReadConfig;
 use cachewright_model::peers::Peer;
 use cachewright_model::runtime::{ClientHost, ClientLogin, ClientUrl};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::names::{PORT, TLS_PORT};
 
-use super::RULE;
-
-pub(super) fn check(server: &Peer) -> Vec<Diagnostic> {
-    let Some(runtime) = &server.runtime else { return Vec::new() };
+pub(super) fn check(cx: &Context<'_>, server: &Peer) -> Vec<Diagnostic> {
+    let Some(runtime) = &server.runtime() else { return Vec::new() };
     let mut found: Vec<Diagnostic> = Vec::new();
     for url in &runtime.client_urls {
         // Services often share their variables through a YAML anchor.
@@ -32,7 +30,7 @@ pub(super) fn check(server: &Peer) -> Vec<Diagnostic> {
         };
         let title =
             format!("`{}` cannot use `{}` with this URL: {problem}", url.application, server.name.value);
-        found.push(Diagnostic::new(RULE, url.span, title).help(help));
+        found.push(cx.finding(url.span, title).help(help));
     }
     found
 }
@@ -66,10 +64,10 @@ fn check_port(server: &Peer, url: &ClientUrl) -> Option<(String, String)> {
 
 /// The problem and its help, if the server refuses the URL's login.
 fn check_login(server: &Peer, url: &ClientUrl) -> Option<(String, String)> {
-    let users = server.users.as_ref().filter(|users| users.incomplete_reason().is_none())?;
+    let users = server.users().filter(|users| users.incomplete_reason().is_none())?;
     let default = users.get(DEFAULT_USER)?;
     // The login in the URL of a sentinel is often meant for the primary. And an unset variable has its own finding.
-    if server.sentinel.is_some() || server.runtime.as_ref()?.has_unset_password {
+    if server.is_sentinel() || server.runtime()?.has_unset_password {
         return None;
     }
     let problem = match url.login.as_ref()? {
@@ -80,7 +78,7 @@ fn check_login(server: &Peer, url: &ClientUrl) -> Option<(String, String)> {
         }
         ClientLogin::Password { user, password } => {
             match users.get(if user.0.is_empty() { DEFAULT_USER } else { &user.0 }) {
-                Some(account) if !account.permissions.enabled => "the user is disabled",
+                Some(account) if !account.permissions().enabled => "the user is disabled",
                 Some(account) if account.has_only_other_passwords(&password.0) => "the password is wrong",
                 // Older libraries ignore the user in a URL.
                 None if !default.has_password(&password.0) => "the server has no such user",

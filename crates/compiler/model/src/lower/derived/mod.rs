@@ -6,6 +6,7 @@
 
 mod safe_defaults;
 
+use crate::SettingKey;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -28,9 +29,9 @@ use super::directive::{check_derived_available, newest_facts};
 use super::nodes::BareNode;
 use crate::listeners::BIND_SOURCE_ADDR_SINCE;
 use crate::origin::{Derivation, Origin};
-use crate::settings::{Setting, SettingValue};
 use crate::spec::{AuthClients, DeploymentSpec, SecretRef, TlsSpec, TopologyKind};
-use crate::topology::{Host, Login, Tls, User};
+use crate::{ConfigValue, Setting};
+use crate::{Host, Login, Tls, User};
 
 /// A derived setting before validation.
 #[derive(Debug, Clone)]
@@ -171,7 +172,7 @@ pub(super) fn defaults(
 /// Whether both snapshots and the append-only file are off.
 fn saves_nothing(explicit: &MergedConfig) -> bool {
     let save = explicit.settings.get(SAVE).map(|setting| &setting.value);
-    let snapshots_off = matches!(save, Some(SettingValue::Value(Value::Save(points))) if points.is_empty());
+    let snapshots_off = matches!(save, Some(ConfigValue::Known(Value::Save(points))) if points.is_empty());
     snapshots_off && !super::redis::has_aof(&explicit.settings)
 }
 
@@ -425,16 +426,16 @@ fn check_against_explicit(
 }
 
 /// A derived setting of Sentinel or memcached.
-pub(super) fn setting_from_text(name: &str, value: String, derivation: Derivation, span: Span) -> Setting {
-    Setting {
-        name: name.to_owned(),
-        directive: None,
-        value: SettingValue::Lines(vec![vec![value]]),
-        origin: Origin::Derived(derivation, span),
-        value_span: None,
-        line_spans: Vec::new(),
-        overridden: Vec::new(),
-    }
+pub(super) fn setting_from_text(
+    name: &str,
+    value: String,
+    derivation: Derivation,
+    span: Span,
+    context: ConfigContext<'_>,
+) -> Setting {
+    let origin = Origin::Derived(derivation, span);
+    let setting = Setting::from_words(&context.key(name), context.target, vec![vec![value]], origin);
+    Setting { name: name.to_owned(), ..setting }
 }
 
 /// Reports TLS enabled under `config` instead of with a `tls` table, and marks those settings as invalid. Settings
@@ -466,8 +467,8 @@ pub(super) fn check_explicit_tls(
 /// Whether a TLS port is open, or a TLS switch is on.
 fn enables_tls(setting: &Setting) -> bool {
     match &setting.value {
-        SettingValue::Value(Value::Integer(port)) => *port != 0,
-        value => *value == SettingValue::Value(Value::Bool(true)),
+        ConfigValue::Known(Value::Integer(port)) => *port != 0,
+        value => *value == ConfigValue::Known(Value::Bool(true)),
     }
 }
 
@@ -475,10 +476,10 @@ fn enables_tls(setting: &Setting) -> bool {
 fn conflict(written: &Setting, derived: &Setting, context: ConfigContext<'_>) -> Option<Diagnostic> {
     let Origin::Derived(derivation, source_span) = derived.origin else { return None };
     let value = match &derived.value {
-        SettingValue::Secret(_) => "another secret".to_owned(),
+        ConfigValue::Secret { .. } => "another secret".to_owned(),
         // The arguments of a module may be passwords.
         _ if derivation == Derivation::Modules => "one line for each module".to_owned(),
-        value => format!("`{value}`"),
+        _ => format!("`{}`", derived.spelling()),
     };
     let title =
         format!("`{}` is set by hand, but cachewright derives it from {derivation} as {value}", written.name);
@@ -508,10 +509,10 @@ fn validate(
     }
     let facts = newest_facts(directive, target)?;
     let value = match &derived.value {
-        DerivedValue::Secret(secret) => SettingValue::Secret(secret.clone()),
+        DerivedValue::Secret(secret) => ConfigValue::from_reference(secret.clone()),
         DerivedValue::Lines(lines) => {
             let lines = lines.iter().map(|args| args.iter().map(|arg| arg.as_bytes().to_vec()).collect());
-            SettingValue::Values(lines.map(Value::Args).collect())
+            ConfigValue::from_lines(lines.map(Value::Args).collect())
         }
         DerivedValue::Args(args) => {
             let line: Vec<&[u8]> = args.iter().map(String::as_bytes).collect();
@@ -527,18 +528,12 @@ fn validate(
                 );
                 return None;
             }
-            SettingValue::Value(folded.values.into_iter().next_back()?)
+            ConfigValue::Known(folded.values.into_iter().next_back()?)
         }
     };
-    Some(Setting {
-        name: facts.name.to_owned(),
-        directive: Some(directive),
-        value,
-        origin: Origin::Derived(derived.derivation, derived.span),
-        value_span: None,
-        line_spans: Vec::new(),
-        overridden: Vec::new(),
-    })
+    let origin = Origin::Derived(derived.derivation, derived.span);
+    let setting = Setting::new(&SettingKey::setting(target, derived.name), target, value, origin);
+    Some(Setting { name: facts.name.to_owned(), ..setting })
 }
 
 #[cfg(test)]

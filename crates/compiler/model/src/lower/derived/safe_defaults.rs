@@ -11,9 +11,9 @@ use cachewright_servers::value::Value;
 use super::{DerivedSetting, setting_from_args};
 use crate::lower::config::MergedConfig;
 use crate::origin::Derivation;
-use crate::settings::{Setting, SettingValue};
 use crate::spec::{DeploymentSpec, Purpose};
-use crate::topology::{NodeId, Topology};
+use crate::{ConfigValue, Setting};
+use crate::{NodeId, Topology};
 
 /// After a failover, the new primary has one replica fewer. With fewer than this, it would have none and refuse writes.
 const REPLICAS_FOR_WRITE_GUARD: usize = 2;
@@ -50,7 +50,7 @@ impl Written<'_> {
     }
 
     fn has_value(&self, name: &str, value: Value) -> bool {
-        self.setting(name).is_some_and(|setting| setting.value == SettingValue::Value(value))
+        self.setting(name).is_some_and(|setting| setting.value == ConfigValue::Known(value))
     }
 
     /// Also true if the value is invalid.
@@ -165,13 +165,13 @@ mod tests {
              [redis.s]\nversion = '8.0'\n{keys}"
         );
         let model = lower_spec(&spec, &[]).model.unwrap();
-        let line = |config: crate::EffectiveConfig<'_>| {
-            let chosen = config.settings().filter(|setting| {
+        let line = |server: crate::Server<'_>| {
+            let chosen = server.config.list().filter(|setting| {
                 matches!(setting.origin, Origin::Derived(Cache | Durability | Partitions, _))
             });
             chosen.map(|setting| format!("{}={}", setting.name, setting.value)).collect::<Vec<_>>().join(" ")
         };
-        model.deployment("s").unwrap().configs().map(line).collect()
+        model.deployment("s").unwrap().servers().map(line).collect()
     }
 
     fn standalone(platform: &str, keys: &str) -> String {

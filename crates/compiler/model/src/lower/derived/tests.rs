@@ -2,7 +2,7 @@
 
 use cachewright_servers::value::Value;
 
-use crate::SettingValue;
+use crate::ConfigValue;
 use crate::testing::{lower_spec, rule_names};
 
 fn spec(version: &str, topology: &str, rest: &str) -> String {
@@ -16,9 +16,9 @@ fn spec(version: &str, topology: &str, rest: &str) -> String {
 fn values(topology: &str, rest: &str, name: &str) -> Vec<Option<String>> {
     let model = lower_spec(&spec("7.2", topology, rest), &[]).model.unwrap();
     let deployment = &model.deployments[0];
-    let value = |node| match &deployment.setting(node, name)?.value {
-        SettingValue::Value(Value::Integer(number)) => Some(number.to_string()),
-        SettingValue::Value(Value::Bool(on)) => Some(on.to_string()),
+    let value = |node: &crate::Node| match &node.config.setting(name)?.value {
+        ConfigValue::Known(Value::Integer(number)) => Some(number.to_string()),
+        ConfigValue::Known(Value::Bool(on)) => Some(on.to_string()),
         other => panic!("{other:?}"),
     };
     deployment.nodes.iter().map(value).collect()

@@ -3,8 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use crate::{Doubt, Doubts, ServerConfig, ServerSet, Settings};
 
 use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin};
 use cachewright_servers::catalog::Engine;
@@ -15,11 +14,11 @@ use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes
 use super::redis::{observer, profile_configs};
 use super::service::service;
 use super::target::target;
-use super::{Lowering, derived, memcached_option};
+use super::{Lowering, derived, memcached_option, set};
+use crate::Setting;
 use crate::origin::Derivation;
-use crate::settings::Setting;
 use crate::spec::MemcachedSpec;
-use crate::topology::{Deployment, Host, Node, NodeKind};
+use crate::{Deployment, Host, Node, NodeKind};
 
 /// Lowers every deployment whose version is known.
 pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
@@ -36,7 +35,7 @@ pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
 /// Lowers one deployment. `None` if its version or its hosts are missing or invalid.
 ///
 /// The options of each node are merged from the profiles, the deployment's `config` and the node's `config`. Then
-/// `listen` and `port` are derived. Unlike a Redis node, a memcached node keeps all of its options in `overrides`.
+/// `listen` and `port` are derived. Unlike a Redis node, a memcached node shares none of its options.
 fn deployment(
     lowering: &mut Lowering<'_>,
     name: &Spanned<String>,
@@ -71,8 +70,9 @@ fn deployment(
         merge_config(&mut shared, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
     }
 
-    let mut invalid = shared.invalid_settings.clone();
-    let mut misread = BTreeSet::new();
+    let base = ServerConfig::new(NodeKind::Memcached, target);
+    let mut doubts = Doubts::default();
+    doubts.add_each(shared.invalid_settings.iter().cloned(), Doubt::Invalid);
     let mut nodes = Vec::new();
     for bare in &bare_nodes {
         // `explicit` has what the spec writes. It is kept apart from `merged`, to detect conflicts with derived
@@ -87,21 +87,14 @@ fn deployment(
             }
         }
         let mut merged = explicit.clone();
-        for setting in derived_options(bare, &lowering.hosts[bare.host.0]) {
+        for setting in derived_options(bare, &lowering.hosts[bare.host.0], context) {
             derived::add_setting(&mut merged, &[&explicit], setting.into(), context, lowering.diagnostics);
         }
         memcached_option::report_conflicts(&merged, context, lowering.diagnostics);
-        invalid.extend(merged.invalid_settings);
-        misread.extend(merged.misread_options.into_keys());
+        doubts.include(&merged.doubts());
         // `port = { override = … }` can replace the assigned port.
-        let port = merged.settings.get(PORT).and_then(|port| port.first_arg()?.parse().ok());
-        nodes.push(Node {
-            id: bare.id.clone(),
-            host: bare.host,
-            span: bare.span,
-            port: port.unwrap_or(bare.port),
-            overrides: merged.settings,
-        });
+        let port = merged.settings.get(PORT).and_then(|port| u16::try_from(port.number()?).ok());
+        nodes.push(Node { port: port.unwrap_or(bare.port), ..set::new_node(bare, &base, merged.settings) });
     }
     if all_nodes_resolved {
         let names: Vec<&str> = bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
@@ -117,22 +110,24 @@ fn deployment(
         service.user = user;
         service.group = declared.and_then(|declared| Some(declared.group.as_ref()?.value.0.clone()));
     }
-    Some(Deployment {
-        service,
+    let servers = ServerSet {
         nodes,
-        observer: spec.observer.as_ref().and_then(observer),
         all_nodes_resolved,
+        ..ServerSet::new(NodeKind::Memcached, name.clone(), target, version.span)
+    };
+    let mut deployment = Deployment {
+        service,
+        observer: spec.observer.as_ref().and_then(observer),
         spec_partially_parsed: lowering.has_unreadable_layer,
-        spec: Arc::new(spec.clone().into()),
-        invalid_settings: invalid,
-        misread_options: misread,
-        ..Deployment::new(NodeKind::Memcached, name.clone(), target, version.span)
-    })
+        ..Deployment::new(servers, spec.clone().into())
+    };
+    set::complete(&mut deployment, Settings::default(), doubts);
+    Some(deployment)
 }
 
 /// The `user` option, if all nodes agree on it. The service then runs as this user.
 fn common_user(nodes: &[Node]) -> Option<String> {
-    let user = |node: &Node| node.overrides.get(USER)?.first_arg().map(str::to_owned);
+    let user = |node: &Node| node.config.setting(USER)?.text().map(str::to_owned);
     let first = user(nodes.first()?)?;
     nodes.iter().all(|node| user(node).as_ref() == Some(&first)).then_some(first)
 }
@@ -145,11 +140,15 @@ fn no_data_dir(span: Span, context: ConfigContext<'_>) -> Diagnostic {
 
 /// The options derived from the host's address and the node's port. In a container, or on a host that only has a name,
 /// memcached gets no `listen`, and so listens on all addresses.
-fn derived_options(bare: &BareNode, host: &Host) -> Vec<Setting> {
-    let port = derived::setting_from_text(PORT, bare.port.to_string(), Derivation::Port, bare.port_span);
+fn derived_options(bare: &BareNode, host: &Host, context: ConfigContext<'_>) -> Vec<Setting> {
+    let port =
+        derived::setting_from_text(PORT, bare.port.to_string(), Derivation::Port, bare.port_span, context);
     let Some(ip) = host.listen_ip() else { return vec![port] };
     // Without brackets, memcached reads an IPv6 address as a host and a port.
     let address = if ip.contains(':') { format!("[{ip}]") } else { ip.to_owned() };
     let listen = if host.is_loopback() { address } else { format!("{address},127.0.0.1") };
-    vec![derived::setting_from_text(LISTEN, listen, Derivation::ListenAddress, host.address.span), port]
+    vec![
+        derived::setting_from_text(LISTEN, listen, Derivation::ListenAddress, host.address.span, context),
+        port,
+    ]
 }

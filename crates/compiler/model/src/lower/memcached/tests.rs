@@ -22,7 +22,7 @@ fn nodes_have_typed_and_derived_options() {
         &[],
     );
     assert!(compiled.diagnostics.is_empty(), "{:?}", compiled.diagnostics);
-    let nodes = compiled.model.unwrap().deployments.remove(0).nodes;
+    let nodes = compiled.model.unwrap().deployments.remove(0).set.nodes;
     let ids: Vec<_> = nodes.iter().map(|node| (node.id.0.as_str(), node.port)).collect();
     assert_eq!(ids, [("a-11211", 11211), ("a-11212", 11212), ("b", 11211)]);
     let options = |node: &Node| -> Vec<String> {
@@ -30,7 +30,7 @@ fn nodes_have_typed_and_derived_options() {
             Some(value) => format!("{name}={value}"),
             None => name.to_owned(),
         };
-        node.overrides.arguments().map(text).collect()
+        node.config.settings.own.arguments().map(text).collect()
     };
     assert_eq!(
         options(&nodes[1]),
@@ -77,6 +77,6 @@ fn each_mistake_is_reported_once() {
 fn derived_options_can_be_overridden() {
     let compiled = lower_spec(&spec("1.6.18", "listen = { override = \"10.0.0.9\" }"), &[]);
     assert!(compiled.diagnostics.is_empty(), "{:?}", compiled.diagnostics);
-    let nodes = compiled.model.unwrap().deployments.remove(0).nodes;
-    assert_eq!(nodes[0].overrides.get("listen").unwrap().first_arg(), Some("10.0.0.9"));
+    let nodes = compiled.model.unwrap().deployments.remove(0).set.nodes;
+    assert_eq!(nodes[0].config.settings.own.get("listen").unwrap().first_word(), Some("10.0.0.9"));
 }

@@ -7,7 +7,9 @@
 //! - *global* `sentinel …` directives, such as `announce-ip`.
 //! - `sentinel …` directives for one monitored primary, which are stored with the monitored deployment.
 
-use std::collections::{BTreeMap, BTreeSet};
+use crate::{Doubt, Doubts, Origin, Part, ServerConfig, ServerSet};
+use cachewright_servers::value::Value;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -24,15 +26,14 @@ use super::nodes::{BareNode, bare_nodes, declared_data_dir, report_no_hosts, rep
 use super::redis::{login, observer};
 use super::service::service;
 use super::target::target;
-use super::{Lowering, derived, sentinel_setting};
-use crate::ReadConfig;
+use super::{Lowering, derived, sentinel_setting, set};
+use crate::Settings;
 use crate::origin::Derivation;
 use crate::peers::is_host;
-use crate::settings::Settings;
 use crate::spec::{ConfigTable, SentinelsSpec};
-use crate::topology::{Deployment, Host, Login, Node, NodeKind, Tls, Topology, sentinels_dir};
 use crate::users::{DEFAULT_USER, sentinel_users};
-use crate::{Setting, SettingValue};
+use crate::{ConfigValue, Setting};
+use crate::{Deployment, Host, Login, Node, NodeKind, Tls, Topology, sentinels_dir};
 use cachewright_servers::catalog::Target;
 
 /// Lowers every sentinel set whose version is known, and completes the settings of the monitored deployments.
@@ -111,22 +112,37 @@ fn lower_sentinel_set(
     let admin = auth.as_ref().filter(|auth| is_own_login(auth, spec, &explicit, &target));
     if let Some(Login { user: Some(user), password }) = admin {
         let source = Derivation::SentinelAuth;
-        global.settings.set(derived::setting_from_text(SENTINEL_USER, user.value.clone(), source, user.span));
-        global.settings.set(Setting {
-            value: SettingValue::Secret(password.value.clone()),
-            ..derived::setting_from_text(SENTINEL_PASS, String::new(), source, password.span)
-        });
+        global.settings.set(derived::setting_from_text(
+            SENTINEL_USER,
+            user.value.clone(),
+            source,
+            user.span,
+            sentinel_context,
+        ));
+        let secret = ConfigValue::from_reference(password.value.clone());
+        let origin = Origin::Derived(source, password.span);
+        global.settings.set(Setting::new(&sentinel_context.key(SENTINEL_PASS), &target, secret, origin));
     }
     let valid_observer =
         observer.as_ref().filter(|observer| check_observer(lowering, observer, spec, &explicit, context));
     let proxies = proxy_logins(spec, name, &target, deployments);
     let requirepass = explicit.requirepass();
-    let users =
-        sentinel_users(admin, valid_observer, &proxies, &target, requirepass.as_ref(), lowering.diagnostics);
+    let users = sentinel_users(
+        admin,
+        valid_observer,
+        &proxies,
+        &target,
+        set::acl_dialect(&target, &explicit.settings),
+        requirepass.as_ref(),
+        lowering.diagnostics,
+    );
     let mut shared = explicit.clone();
     derived::add(lowering, &mut shared, &[&explicit], derived_tls_settings(spec, tls.as_ref()), context);
 
+    let mut base = ServerConfig::new(NodeKind::Sentinel, target);
+    base.sentinel_directives_mut().shared = Arc::new(global.settings.clone());
     let node_context = SentinelSetContext {
+        base: &base,
         spec,
         name,
         context,
@@ -136,43 +152,38 @@ fn lower_sentinel_set(
         first_user_span: derived::first_user_span(&users),
     };
     let mut invalid = explicit.invalid_settings.clone();
-    let mut nodes = Vec::new();
-    let mut global_overrides = BTreeMap::new();
-    for bare in &bare_nodes {
-        let (node, overrides) = lower_sentinel(lowering, &node_context, bare, &mut invalid);
-        if !overrides.is_empty() {
-            global_overrides.insert(node.id.clone(), overrides);
-        }
-        nodes.push(node);
-    }
+    let nodes =
+        bare_nodes.iter().map(|bare| lower_sentinel(lowering, &node_context, bare, &mut invalid)).collect();
     if all_hosts_resolved {
         let names: Vec<&str> = bare_nodes.iter().map(|bare| bare.id.0.as_str()).collect();
         report_undefined_nodes(lowering, name, &spec.nodes, &names);
     }
 
-    invalid.extend(global.invalid_settings);
-    // `auth` is written but unusable. Marking it as invalid makes the rules about logins skip it.
-    if lowering.auth_unreadable(name, spec) || (spec.auth.is_some() && auth.is_none()) {
-        invalid.insert("auth".to_owned());
-    }
-    let dir = sentinels_dir(name);
-    Some(Deployment {
-        service: service(engine, &dir, spec.service.as_ref(), spec.install_dir.as_ref()),
-        shared_settings: Arc::new(shared.settings),
-        global_directives: global.settings,
-        global_overrides,
+    let mut doubts = Doubts::default();
+    doubts.add_each(invalid.into_iter().chain(global.invalid_settings), Doubt::Invalid);
+    let mut sentinels = ServerSet {
         nodes,
-        engine_span: spec.engine.map(|engine| engine.span),
-        auth,
-        observer,
-        users,
-        tls,
-        spec: Arc::new(spec.clone().into()),
-        invalid_settings: invalid,
         all_nodes_resolved: all_hosts_resolved,
+        auth,
+        users: users.into(),
+        tls,
+        ..ServerSet::new(NodeKind::Sentinel, name.clone(), target, version.span)
+    };
+    if lowering.auth_unreadable(name, spec) || (spec.auth.is_some() && sentinels.auth.is_none()) {
+        sentinels.unknown_parts.insert(Part::Auth);
+    }
+    if spec.tls.is_some() && tls.is_none() {
+        sentinels.unknown_parts.insert(Part::Tls);
+    }
+    let mut deployment = Deployment {
+        service: service(engine, &sentinels_dir(name), spec.service.as_ref(), spec.install_dir.as_ref()),
+        engine_span: spec.engine.map(|engine| engine.span),
+        observer,
         spec_partially_parsed: lowering.has_unreadable_layer,
-        ..Deployment::new(NodeKind::Sentinel, name.clone(), target, version.span)
-    })
+        ..Deployment::new(sentinels, spec.clone().into())
+    };
+    set::complete(&mut deployment, shared.settings, doubts);
+    Some(deployment)
 }
 
 /// Which connections of the sentinel set `name` use TLS. `None` if it has no `tls` table.
@@ -184,7 +195,14 @@ fn lower_tls(spec: &SentinelsSpec, name: &str, deployments: &[Deployment]) -> Op
         // Without a plain port, sentinels must use TLS to reach each other.
         None => !has_plain_port || requires_tls(deployments, name),
     };
-    Some(Tls { has_plain_port, replication, cluster_bus: false, span: tls.span })
+    Some(Tls {
+        has_plain_port,
+        replication,
+        cluster_bus: false,
+        plain_replication_span: super::redis::off_span(tls.replication),
+        plain_bus_span: None,
+        span: tls.span,
+    })
 }
 
 /// Valkey if the sentinel set monitors only Valkey deployments, otherwise Redis.
@@ -229,14 +247,13 @@ fn enable_hostnames(
     context: ConfigContext<'_>,
 ) {
     let monitored = deployments.iter().filter(|deployment| is_monitored_by(deployment, context.owner.name()));
-    let mut nodes =
-        monitored.flat_map(|deployment| deployment.nodes.iter().map(move |node| (deployment, node)));
-    let name = nodes.find_map(|(deployment, node)| {
+    let mut nodes = monitored.flat_map(|deployment| &deployment.nodes);
+    let name = nodes.find_map(|node| {
         let host = &lowering.hosts[node.host.0];
         if host.ip().is_none() {
             return Some(host.address.clone());
         }
-        let config = deployment.config_for(node);
+        let config = &node.config;
         let name = config
             .text(REPLICA_ANNOUNCE_IP)
             .filter(|name| is_host(name) && name.parse::<IpAddr>().is_err())?;
@@ -259,8 +276,13 @@ fn enable_hostnames(
     for name in [RESOLVE_HOSTNAMES, ANNOUNCE_HOSTNAMES] {
         let known = directive(target, name).is_some_and(|entry| entry.at(target.versions.first).is_some());
         if known {
-            let setting =
-                derived::setting_from_text(name, "yes".to_owned(), Derivation::HostAddress, address.span);
+            let setting = derived::setting_from_text(
+                name,
+                "yes".to_owned(),
+                Derivation::HostAddress,
+                address.span,
+                context,
+            );
             let explicit = global.clone();
             derived::add_setting(global, &[&explicit], setting.into(), context, lowering.diagnostics);
         }
@@ -269,6 +291,8 @@ fn enable_hostnames(
 
 /// What the sentinels of one set share while they are lowered.
 struct SentinelSetContext<'a> {
+    /// The configuration of a sentinel with only the shared `sentinel` directives.
+    base: &'a ServerConfig,
     spec: &'a SentinelsSpec,
     name: &'a Spanned<String>,
     context: ConfigContext<'a>,
@@ -356,15 +380,15 @@ fn observer_conflict(span: Span, title: &str, observer: Span, context: ConfigCon
         .owned_by(context.owner)
 }
 
-/// Lowers one sentinel, and returns it with its overrides of global `sentinel` directives. Adds the names of its
-/// invalid settings to `invalid`.
+/// Lowers one sentinel. Adds the names of its invalid settings to `invalid`.
 fn lower_sentinel(
     lowering: &mut Lowering<'_>,
     node_context: &SentinelSetContext<'_>,
     bare: &BareNode,
     invalid: &mut BTreeSet<String>,
-) -> (Node, Settings) {
+) -> Node {
     let SentinelSetContext {
+        base,
         spec,
         name,
         context,
@@ -374,6 +398,8 @@ fn lower_sentinel(
         first_user_span,
     } = *node_context;
 
+    let sentinel_context =
+        ConfigContext { scope: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
     let node_spec = spec.nodes.get(&bare.id.0);
     let mut overrides = MergedConfig::default();
     let mut global_overrides = MergedConfig::default();
@@ -387,13 +413,12 @@ fn lower_sentinel(
             context,
             lowering.diagnostics,
         );
-        let context = ConfigContext { scope: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
         merge_config(
             &mut global_overrides,
             Some(&global.settings),
             ConfigLevel::Node,
             &sentinel_config,
-            context,
+            sentinel_context,
             lowering.diagnostics,
         );
     }
@@ -401,7 +426,7 @@ fn lower_sentinel(
     invalid.append(&mut global_overrides.invalid_settings);
 
     let host = &lowering.hosts[bare.host.0];
-    derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid);
+    derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid, sentinel_context);
     let platform = spec.platform.map_or_default(|platform| platform.value);
     let is_plain = platform.has_plain_files();
     let mut data_dir = declared_data_dir(bare, host, platform, &spec.nodes, spec.data_dir.as_ref());
@@ -424,24 +449,24 @@ fn lower_sentinel(
         derived_settings.push(derived::acl_file(dir, span));
     }
     derived::add(lowering, &mut overrides, &[&node_explicit, explicit], derived_settings, context);
-    let node = Node {
-        id: bare.id.clone(),
-        host: bare.host,
-        span: bare.span,
-        port: bare.port,
-        overrides: overrides.settings,
-    };
-    (node, global_overrides.settings)
+    let mut node = set::new_node(bare, base, overrides.settings);
+    node.config.sentinel_directives_mut().own = global_overrides.settings;
+    node
 }
 
 /// Sets `announce-ip` to the host's address. Without it, a sentinel announces the source address of its connections
 /// (`sentinelSendHello` in sentinel.c). On a host with several addresses, it may not listen on that one. An address set
 /// by hand, for example because of NAT, takes precedence.
-fn derive_announce_ip(host: &Host, overrides: &mut Settings, global: &Settings, invalid: &BTreeSet<String>) {
+fn derive_announce_ip(
+    host: &Host,
+    overrides: &mut Settings,
+    global: &Settings,
+    invalid: &BTreeSet<String>,
+    context: ConfigContext<'_>,
+) {
     let is_set_explicitly = overrides.get(ANNOUNCE_IP).is_some() || global.get(ANNOUNCE_IP).is_some();
     // Its peers only understand a name if they resolve names.
-    let resolves_names =
-        global.get(RESOLVE_HOSTNAMES).is_some_and(|setting| setting.first_arg() == Some("yes"));
+    let resolves_names = global.get(RESOLVE_HOSTNAMES).is_some_and(|setting| setting.is(&Value::Bool(true)));
     let can_announce = host.ip().is_some() || host.platform.has_containers() || resolves_names;
     if can_announce && !is_set_explicitly && !invalid.contains(ANNOUNCE_IP) {
         let address = &host.address;
@@ -450,6 +475,7 @@ fn derive_announce_ip(host: &Host, overrides: &mut Settings, global: &Settings, 
             address.value.clone(),
             Derivation::HostAddress,
             address.span,
+            context,
         ));
     }
 }
@@ -463,9 +489,9 @@ fn lower_monitor_settings(
     deployment: &mut Deployment,
 ) {
     // A certificate cannot name the default user.
-    if let Topology::Sentinel { monitor, .. } = &mut deployment.topology {
+    if let Topology::Sentinel { monitor, .. } = &mut deployment.set.topology {
         let has_own_user = set.auth.as_ref().is_some_and(|login| !login.is_default_user());
-        monitor.uses_certificate = has_own_user && deployment.certificate_user.is_some();
+        monitor.uses_certificate = has_own_user && deployment.set.certificate_user.is_some();
     }
     let spec = Arc::clone(&deployment.spec);
     let Some(table) = &spec.sentinel else { return };
@@ -503,7 +529,7 @@ fn lower_monitor_settings(
             );
         }
     }
-    deployment.invalid_settings.extend(merged.invalid_settings);
+    deployment.change_doubts(|doubts| doubts.add_each(merged.invalid_settings, Doubt::Invalid));
     if let Topology::Sentinel { monitor, .. } = &mut deployment.topology {
         monitor.settings = merged.settings;
         monitor.misread_settings = merged.misread_options.into_keys().collect();

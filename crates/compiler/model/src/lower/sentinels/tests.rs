@@ -30,7 +30,7 @@ fn sentinels_announce_the_address_of_their_host_by_default() {
     let announced = |set: &str| {
         let model = model("7.2", set, "");
         let set = model.sentinel_sets().next().unwrap();
-        set.nodes.iter().flat_map(|node| lines(set.global_directives_for(node))).collect::<Vec<_>>()
+        set.nodes.iter().flat_map(|node| lines(node.config.sentinel_directives())).collect::<Vec<_>>()
     };
     assert_eq!(announced(""), ["announce-ip 10.0.0.1", "announce-ip 10.0.0.2"]);
     assert_eq!(announced("config.announce-ip = \"1.2.3.4\""), ["announce-ip 1.2.3.4", "announce-ip 1.2.3.4"]);
@@ -41,7 +41,7 @@ fn sentinels_announce_the_address_of_their_host_by_default() {
 /// Each line of the settings, as `name arguments`.
 fn lines<'s>(settings: impl IntoIterator<Item = &'s Setting>) -> Vec<String> {
     let lines = |setting: &'s Setting| {
-        setting.lines().iter().map(move |line| format!("{} {}", setting.name, line.join(" ")))
+        setting.words.iter().map(move |line| format!("{} {}", setting.name, line.join(" ")))
     };
     settings.into_iter().flat_map(lines).collect()
 }
@@ -56,12 +56,12 @@ fn a_set_has_nodes_plain_directives_and_sentinel_settings() {
         set.nodes.iter().map(|node| (node.id.0.as_str(), node.port)).collect::<Vec<_>>(),
         [("a", 26379), ("b", 26379)]
     );
-    let names = |node| set.settings(node).map(|setting| setting.name.as_str()).collect::<Vec<_>>();
-    assert_eq!(names(&set.nodes[0]), ["bind", "dir", "loglevel", "port"]);
-    assert_eq!(lines(set.global_directives.list()), ["deny-scripts-reconfig yes"]);
-    assert!(set.global_directives.get("sentinel-pass").unwrap().secret().is_some());
+    let names: Vec<_> = set.nodes[0].config.list().map(|setting| setting.name.as_str()).collect();
+    assert_eq!(names, ["bind", "dir", "loglevel", "port"]);
+    assert_eq!(lines(set.nodes[0].config.sentinel_directives()), ["deny-scripts-reconfig yes"]);
+    assert!(set.nodes[0].config.sentinel_directive("sentinel-pass").unwrap().secret().is_some());
     let per_node: Vec<_> =
-        set.global_directives_for(&set.nodes[1]).into_iter().map(|setting| setting.name.as_str()).collect();
+        set.nodes[1].config.sentinel_directives().map(|setting| setting.name.as_str()).collect();
     assert_eq!(per_node, ["announce-ip", "deny-scripts-reconfig", "sentinel-pass"]);
 }
 
@@ -106,11 +106,17 @@ fn host_names_need_resolve_hostnames() {
     let with_hostname =
         |version, set| lower_spec(&spec(version, set, "").replace("10.0.0.1", "cache-a.example"), &[]);
     let set = with_hostname("7.0", "").model.unwrap().deployments.pop().unwrap();
-    assert_eq!(lines(set.global_directives.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
+    assert_eq!(
+        lines(set.nodes[0].config.sentinel_directives()),
+        ["announce-hostnames yes", "resolve-hostnames yes"]
+    );
     let announced = spec("7.0", "", "")
         .replace("topology", "config.replica-announce-ip.override = \"b.example\"\ntopology");
     let set = lower_spec(&announced, &[]).model.unwrap().deployments.pop().unwrap();
-    assert_eq!(lines(set.global_directives.list()), ["announce-hostnames yes", "resolve-hostnames yes"]);
+    assert_eq!(
+        lines(set.nodes[0].config.sentinel_directives()),
+        ["announce-hostnames yes", "resolve-hostnames yes"]
+    );
     let explicit = with_hostname("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
     assert_eq!(
         explicit.diagnostics.iter().map(|f| f.rule).collect::<Vec<_>>(),
@@ -118,7 +124,13 @@ fn host_names_need_resolve_hostnames() {
     );
     let old = with_hostname("6.0", "");
     assert!(old.diagnostics.iter().any(|f| f.rule == builtin::REINTERPRETED_VALUE));
-    assert!(old.model.unwrap().sentinel_set("main").unwrap().global_directives.is_empty());
+    assert!(
+        old.model.unwrap().sentinel_set("main").unwrap().nodes[0]
+            .config
+            .sentinel_directives()
+            .next()
+            .is_none()
+    );
 }
 
 #[test]
@@ -130,7 +142,7 @@ fn an_observer_creates_an_acl_file() {
         let set = model.sentinel_sets().next().unwrap().clone();
         let users: Vec<_> =
             set.users.iter().map(|user| (user.name.value.clone(), user.passwords.len())).collect();
-        let file = set.setting(&set.nodes[0], "aclfile").is_some();
+        let file = set.nodes[0].config.setting("aclfile").is_some();
         (users, file)
     };
     let expected = |default_user_passwords: usize| {

@@ -6,29 +6,29 @@ use cachewright_diagnostic::Span;
 
 use super::{Link, LinkEnd, LinkKind, MAX_PARTNERS, Place, Route, partners};
 use crate::failover::replication_groups;
-use crate::{Deployment, Host, Model, Monitor, Topology};
+use crate::{Fleet, Host, Monitor, ServerSet, Topology};
 
 /// The connections between the nodes of a spec: replication, the cluster bus, and those of sentinels to their servers
 /// and to each other. May leave out the kinds that are not wanted.
-pub(super) fn links(model: &Model, is_wanted: fn(LinkKind<'_>) -> bool) -> Vec<Link<'_>> {
-    let is_loopback = model.hosts.iter().map(Host::is_loopback).collect();
-    let mut builder = Builder { model, is_wanted, is_loopback, links: Vec::new() };
+pub(super) fn links<'m>(fleet: &Fleet<'m>, is_wanted: fn(LinkKind<'_>) -> bool) -> Vec<Link<'m>> {
+    let is_loopback = fleet.hosts.iter().map(Host::is_loopback).collect();
+    let mut builder = Builder { fleet, is_wanted, is_loopback, links: Vec::new() };
     let mut voting_sets = BTreeSet::new();
-    for deployment in model.servers() {
+    for deployment in fleet.servers() {
         // A managed service connects its nodes itself.
-        if deployment.is_standalone() || deployment.platform().is_managed() {
+        if deployment.is_standalone() || deployment.platform.is_managed() {
             continue;
         }
-        let servers = ends(model, deployment);
-        let span = deployment.spec.topology.map_or(deployment.name.span, |topology| topology.span);
+        let servers = ends(fleet, deployment);
+        let span = deployment.topology_span.unwrap_or(deployment.name.span);
         builder.add_replication(deployment, &servers, span);
         if deployment.in_cluster() {
             builder.add_mesh(&servers, LinkKind::Cluster, span);
         }
         if let Topology::Sentinel { monitor, .. } = &deployment.topology
-            && let Some(set) = model.sentinel_set(&monitor.sentinel_set)
+            && let Some(set) = fleet.sentinel_set(&monitor.sentinel_set)
         {
-            let sentinels = ends(model, set);
+            let sentinels = ends(fleet, set);
             builder.add_monitoring(&sentinels, &servers, monitor);
             // A set that monitors several deployments is linked to itself only once.
             if voting_sets.insert(&set.name.value) {
@@ -44,25 +44,25 @@ pub(super) fn links(model: &Model, is_wanted: fn(LinkKind<'_>) -> bool) -> Vec<L
 }
 
 /// Each node of a deployment as the end of a link, in the order of its nodes.
-fn ends<'m>(model: &'m Model, deployment: &'m Deployment) -> Vec<LinkEnd<'m>> {
+fn ends<'m>(fleet: &Fleet<'m>, deployment: &'m ServerSet) -> Vec<LinkEnd<'m>> {
     deployment
-        .configs()
-        .map(|config| LinkEnd { config, place: Place::Declared(model.host(config.node.host)) })
+        .servers()
+        .map(|server| LinkEnd { server, place: Place::Declared(fleet.host(server.node.host)) })
         .collect()
 }
 
-struct Builder<'m> {
-    model: &'m Model,
+struct Builder<'f, 'm> {
+    fleet: &'f Fleet<'m>,
     is_wanted: fn(LinkKind<'_>) -> bool,
     /// For each host. Many links lead to it, and finding out takes parsing its address.
     is_loopback: Vec<bool>,
     links: Vec<Link<'m>>,
 }
 
-impl<'m> Builder<'m> {
+impl<'m> Builder<'_, 'm> {
     /// Links each replica to its primary and, with automatic failover, each server to those that may become its
     /// primary.
-    fn add_replication(&mut self, deployment: &Deployment, servers: &[LinkEnd<'m>], span: Span) {
+    fn add_replication(&mut self, deployment: &ServerSet, servers: &[LinkEnd<'m>], span: Span) {
         // Sentinels and clusters fail over. Plain replication does not.
         let fails_over = !matches!(deployment.topology, Topology::Replicated { .. });
         for (primary, replicas) in replication_groups(deployment) {
@@ -78,7 +78,7 @@ impl<'m> Builder<'m> {
             for (index, client) in members.iter().enumerate() {
                 for server in partners(&members, index) {
                     // The links to the initial primary were added above. A cluster ignores `replica-priority`.
-                    let is_primary = std::ptr::eq(server.config.node, members[0].config.node);
+                    let is_primary = std::ptr::eq(server.node, members[0].node);
                     if !is_primary && (deployment.in_cluster() || server.can_be_promoted()) {
                         self.add(*client, server, LinkKind::FutureReplication, span);
                     }
@@ -108,13 +108,13 @@ impl<'m> Builder<'m> {
     }
 
     fn add(&mut self, client: LinkEnd<'m>, server: LinkEnd<'m>, kind: LinkKind<'m>, span: Span) {
-        let from = client.config.node.host;
-        let to = server.config.node.host;
+        let from = client.node.host;
+        let to = server.node.host;
         let route = if self.is_loopback[to.0] {
             Route::MayBeLoopback
-        } else if self.model.machine_address(from) == self.model.machine_address(to) {
+        } else if self.fleet.machine_address(from) == self.fleet.machine_address(to) {
             Route::SameMachine
-        } else if self.model.host(to).platform.is_one_machine() {
+        } else if self.fleet.host(to).platform.is_one_machine() {
             Route::BetweenContainers
         } else {
             Route::BetweenMachines

@@ -19,8 +19,7 @@ impl Peers {
             links.extend(self.replication_links(set));
             links.extend(self.sentinel_links(set));
         }
-        for peer in self.all.iter().filter(|peer| link_end(peer).sentinel_directive(SENTINEL_USER).is_some())
-        {
+        for peer in self.all.iter().filter(|peer| peer.config().sentinel_directive(SENTINEL_USER).is_some()) {
             let is_linked = links.iter().any(|link| {
                 matches!(link.kind, LinkKind::Voting { .. })
                     && link.client.peer().is_some_and(|other| std::ptr::eq(other, peer))
@@ -100,7 +99,7 @@ fn cluster_links<'m>(nodes: &[&'m Peer]) -> Vec<Link<'m>> {
     let size: usize = nodes.iter().map(|node| node.endpoint.copies).sum();
     let mut links = Vec::new();
     for (index, &node) in nodes.iter().enumerate() {
-        let span = node.config().setting_or_node_span(CLUSTER_ENABLED);
+        let span = node.node().setting_or_node_span(CLUSTER_ENABLED);
         let mut others: Vec<&Peer> = partners(nodes, index).collect();
         if node.endpoint.copies > 1 {
             others.push(node);
@@ -121,7 +120,7 @@ fn cluster_links<'m>(nodes: &[&'m Peer]) -> Vec<Link<'m>> {
 }
 
 fn link_end(peer: &Peer) -> LinkEnd<'_> {
-    LinkEnd { config: peer.config(), place: Place::Existing(peer) }
+    LinkEnd { server: peer.server(), place: Place::Existing(peer) }
 }
 
 /// `address` is set if the client's configuration names the server.

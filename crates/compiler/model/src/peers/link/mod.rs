@@ -5,6 +5,7 @@ mod declared;
 mod existing;
 
 use std::fmt;
+use std::ops::Deref;
 
 use cachewright_diagnostic::{Fact, Owner, Span, Spanned};
 use cachewright_servers::names::{
@@ -13,9 +14,8 @@ use cachewright_servers::names::{
 };
 
 use super::Peer;
-use crate::runtime::Runtime;
 use crate::spec::SecretRef;
-use crate::{EffectiveConfig, Host, Model, Monitor, Origin, ReadConfig, Setting};
+use crate::{Fleet, Host, Monitor, Origin, Part, Server, ServerConfig, Setting};
 
 /// In a larger group, each member is only linked to this many others. Members are mostly the same, so all pairs would take
 /// quadratic time and show nothing new.
@@ -76,9 +76,16 @@ pub enum Route {
 /// A server or sentinel at one end of a link.
 #[derive(Clone, Copy)]
 pub struct LinkEnd<'m> {
-    /// Its settings and users.
-    pub config: EffectiveConfig<'m>,
+    server: Server<'m>,
     place: Place<'m>,
+}
+
+impl<'m> Deref for LinkEnd<'m> {
+    type Target = Server<'m>;
+
+    fn deref(&self) -> &Server<'m> {
+        &self.server
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -92,7 +99,7 @@ impl fmt::Display for LinkEnd<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.place {
             Place::Declared(_) => {
-                write!(f, "`{}/{}`", self.config.deployment.dir_name(), self.config.node.id)
+                write!(f, "`{}/{}`", self.set.dir_name(), self.node.id)
             }
             Place::Existing(peer) => write!(f, "`{}`", peer.name.value),
         }
@@ -103,14 +110,14 @@ impl<'m> LinkEnd<'m> {
     /// The name of its deployment, service, workload, unit or file.
     pub fn declaration(&self) -> &'m Spanned<String> {
         match self.place {
-            Place::Declared(_) => &self.config.deployment.name,
+            Place::Declared(_) => &self.set.name,
             Place::Existing(peer) => &peer.name,
         }
     }
 
     /// The deployment or sentinel set whose `[lints]` apply to it. `None` without a spec.
     pub fn owner(&self) -> Option<Owner<String>> {
-        self.host().map(|_| self.config.deployment.owner().map(str::to_owned))
+        self.host().map(|_| self.set.owner().map(str::to_owned))
     }
 
     /// `None` unless its input declares its host.
@@ -129,40 +136,18 @@ impl<'m> LinkEnd<'m> {
         }
     }
 
-    pub fn runtime(&self) -> Option<&'m Runtime> {
-        self.peer()?.runtime.as_ref()
-    }
-
     pub fn is_sentinel(&self) -> bool {
-        self.config.deployment.is_sentinel() || self.peer().is_some_and(|peer| peer.sentinel.is_some())
+        self.set.is_sentinel()
     }
 
     /// Whether a setting is invalid or could not be read.
     pub fn is_unknown(&self, name: &str) -> bool {
-        let deployment = self.config.deployment;
-        !deployment.invalid_settings.is_empty()
-            && deployment
-                .has_invalid(&[deployment.lookup_directive(name).map_or(name, |(_, canonical)| canonical)])
-    }
-
-    fn has_unknown(&self, names: &[&str]) -> bool {
-        names.iter().any(|name| self.is_unknown(name))
+        self.config.is_unknown(&[name])
     }
 
     /// The SHA-256 of the password at a span, if its value is known.
     pub fn password_hash(&self, span: Span) -> Option<&'m String> {
         self.peer()?.password_hashes.get(&span)
-    }
-
-    /// A `sentinel` directive that is not about one primary.
-    pub fn sentinel_directive(&self, name: &str) -> Option<&'m Setting> {
-        let set = match self.place {
-            Place::Declared(_) => self.config.deployment,
-            Place::Existing(peer) => peer.sentinel.as_ref()?.sentinel_sets().next()?,
-        };
-        let overridden =
-            set.global_overrides.get(&self.config.node.id).and_then(|overrides| overrides.get(name));
-        overridden.or_else(|| set.global_directives.get(name))
     }
 
     /// Sentinels can promote any server whose priority is not 0.
@@ -180,7 +165,7 @@ pub struct PeerCredentials<'m> {
 
 impl<'m> PeerCredentials<'m> {
     /// What a server with this configuration sends to any primary.
-    pub fn for_replication(config: EffectiveConfig<'m>) -> Self {
+    pub fn for_replication(config: &'m ServerConfig) -> Self {
         let user = config.text(MASTERUSER).zip(config.span(MASTERUSER));
         PeerCredentials {
             user: user.map(|(name, span)| Spanned::new(name, span)),
@@ -227,7 +212,7 @@ impl<'m> Link<'m> {
 
     /// The user that a spec expects in the common name of the client's certificate. `None` if the client sends a password.
     pub fn certificate_user(&self) -> Option<&'m str> {
-        let client = self.client.config.deployment;
+        let client = self.client.set;
         match self.kind {
             LinkKind::Replication | LinkKind::FutureReplication => Some(client.certificate_user.as_ref()?),
             LinkKind::Monitoring(monitor) if monitor.uses_certificate => {
@@ -254,8 +239,9 @@ impl<'m> Link<'m> {
     }
 
     fn replication_credentials(&self) -> Option<PeerCredentials<'m>> {
-        // `replication` is the key of a spec from which both directives are derived.
-        if self.client.has_unknown(&[MASTERUSER, MASTERAUTH, "replication"]) {
+        if self.client.config.is_unknown(&[MASTERUSER, MASTERAUTH])
+            || self.client.set.lacks(&[Part::Replication])
+        {
             return None;
         }
         Some(PeerCredentials::for_replication(self.client.config))
@@ -264,13 +250,16 @@ impl<'m> Link<'m> {
     /// The primary's own `auth-user` and `auth-pass`, or else the `auth` of the sentinel set.
     fn monitoring_credentials(&self, monitor: &'m Monitor) -> Option<PeerCredentials<'m>> {
         // A spec declares these two settings in the monitored deployment.
-        let is_invalid_in_spec = self.server.host().is_some()
-            && self.server.config.deployment.has_invalid(&[AUTH_USER, AUTH_PASS]);
-        if is_invalid_in_spec || self.client.has_unknown(&[AUTH_USER, AUTH_PASS, "auth"]) {
+        let is_invalid_in_spec =
+            self.server.host().is_some() && self.server.set.is_unknown(&[AUTH_USER, AUTH_PASS]);
+        if is_invalid_in_spec
+            || self.client.config.is_unknown(&[AUTH_USER, AUTH_PASS])
+            || self.client.set.lacks(&[Part::Auth])
+        {
             return None;
         }
 
-        let auth = monitor.login(self.client.config.deployment);
+        let auth = self.client.set.login_for(monitor);
         let derived_user = auth.and_then(|auth| auth.user.as_ref());
         let derived_user = derived_user.map(|user| Spanned::new(user.value.as_str(), user.span));
         let derived_password = auth.map(|auth| PeerPassword {
@@ -291,12 +280,12 @@ impl<'m> Link<'m> {
 
     fn voting_credentials(&self) -> Option<PeerCredentials<'m>> {
         let client = self.client;
-        if client.has_unknown(&[SENTINEL_USER, SENTINEL_PASS, REQUIREPASS]) {
+        if client.config.is_unknown(&[SENTINEL_USER, SENTINEL_PASS, REQUIREPASS]) {
             return None;
         }
-        Some(match client.sentinel_directive(SENTINEL_PASS) {
+        Some(match client.config.sentinel_directive(SENTINEL_PASS) {
             Some(password) => PeerCredentials {
-                user: client.sentinel_directive(SENTINEL_USER).and_then(user_name),
+                user: client.config.sentinel_directive(SENTINEL_USER).and_then(user_name),
                 password: PeerPassword::from_setting(password),
             },
             // Without `sentinel-pass`, a sentinel sends its own password (`sentinelSendAuthIfNeeded`).
@@ -310,18 +299,18 @@ impl<'m> Link<'m> {
 
 /// The argument of `auth-user` or `sentinel-user`, with the span of the setting.
 fn user_name(setting: &Setting) -> Option<Spanned<&str>> {
-    Some(Spanned::new(setting.first_arg()?, setting.origin.span()?))
+    Some(Spanned::new(setting.text()?, setting.origin.span()?))
 }
 
-impl Model {
+impl<'m> Fleet<'m> {
     /// Every connection that the servers need now or after a failover. Those whose address is written in the input come
     /// first, and then those that are open from the start.
-    pub fn links(&self) -> Vec<Link<'_>> {
+    pub fn links(&self) -> Vec<Link<'m>> {
         self.links_where(|_| true)
     }
 
     /// Like [`Self::links`], but only those of some kinds. Most links of a large fleet are on its cluster buses.
-    pub fn links_where(&self, is_wanted: fn(LinkKind<'_>) -> bool) -> Vec<Link<'_>> {
+    pub fn links_where(&self, is_wanted: fn(LinkKind<'_>) -> bool) -> Vec<Link<'m>> {
         // Where each node has a host, the topology defines the links. Otherwise, the servers' addresses do.
         let mut links = if self.knowledge.known.has(Fact::Hosts) {
             declared::links(self, is_wanted)

@@ -1,39 +1,83 @@
-//! Builds the model of one existing server, from its lines (`written`) or from what it reports (`reported`). `check`,
+//! Builds the `Server` of one existing server, from its lines (`written`) or from what it reports (`running`). `check`,
 //! `diff` and `import` all start here.
 
+mod input;
 mod read_lines;
-mod reported;
+mod running;
 mod users;
 mod written;
 
-use std::collections::BTreeSet;
+use cachewright_model::Monitor;
+use cachewright_model::Node;
+use cachewright_model::ServerSet;
+use cachewright_model::{HostId, NodeId};
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Sources, Span, Spanned, builtin};
 use cachewright_model::spec::Survives;
-use cachewright_model::{Model, NodeKind, ServerConfig, UnknownScope};
+use cachewright_model::{NodeKind, ServerConfig, UnknownScope};
 use cachewright_servers::catalog::{Build, Engine, Modules, Release, Target, Version, module};
-use cachewright_servers::names::LOADMODULE;
+use cachewright_servers::names::{LOADMODULE, PORT};
 use cachewright_servers::text::SyntaxErrorKind;
 
+pub use self::input::FoundPassword;
+use self::input::ServerInput;
 pub use self::read_lines::{DecidingLines, LineKey, ReadLines, Refusal, SkipReason, SkippedLine};
-pub use self::reported::ReportedServer;
-use self::reported::lower_reported;
-pub use self::written::{FoundPassword, WrittenOption};
-use self::written::{LoweredServer, ServerInput, lower_server};
+use self::running::read_running;
+pub(crate) use self::users::built_in_user;
+use self::written::{WrittenServer, read_written};
 use super::server::ServerCheck;
 use crate::existing::ImportedSecrets;
 use crate::server::{source_span, written_options};
-use crate::{ConfigKind, ExistingServer, Intent};
+use crate::{ConfigKind, ExistingServer};
 
 /// One existing server in the terms of `cachewright_model`.
 pub struct Lowered {
-    pub model: Model,
-    /// Nothing in it is marked as confidential yet.
-    pub config: ServerConfig,
+    /// A set with only this server. Nothing in its configuration is marked as confidential yet.
+    pub set: ServerSet,
+    /// For a sentinel: how it monitors each primary.
+    pub monitors: Vec<Monitor>,
     pub lines: ReadLines,
     /// What is wrong with single settings.
     pub diagnostics: Diagnostics,
+}
+
+impl Lowered {
+    /// Its settings, users and modules as they were read, even if something that was not read may override them.
+    pub fn config(&self) -> ServerConfig {
+        self.set.nodes[0].config.as_written()
+    }
+
+    fn new(
+        server: &ExistingServer,
+        version_span: Span,
+        written: WrittenServer,
+        diagnostics: Diagnostics,
+    ) -> Self {
+        let WrittenServer { mut config, declares_users, monitors, lines } = written;
+        let name = Spanned::new(server.name(), server.declaration.span);
+        let mut set = ServerSet::new(config.kind, name, config.target, version_span);
+        config.users = config.users.clone().in_dialect(config.oldest_acl_dialect());
+        if declares_users {
+            set.users = Arc::clone(config.users.known());
+        }
+        if let Some(live) = &server.live {
+            set.intent.purpose = live.intent.purpose.map(|purpose| Spanned::new(purpose, set.name.span));
+            set.intent.survives =
+                live.intent.survives_nothing.then(|| Spanned::new(Survives::Nothing, set.name.span));
+        }
+        set.doubts = Arc::clone(&config.doubts);
+        let written_port = if set.is_memcached() { config.number_as(PORT) } else { None };
+        set.nodes.push(Node {
+            id: NodeId(set.name.value.clone()),
+            host: HostId(0),
+            span: server.start_span(),
+            port: written_port.unwrap_or(config.kind.default_port()),
+            config,
+            runtime: server.runtime.clone().map(Arc::new),
+        });
+        Lowered { set, monitors, lines, diagnostics }
+    }
 }
 
 impl ServerCheck<'_> {
@@ -67,7 +111,7 @@ impl ServerCheck<'_> {
     }
 }
 
-/// Builds the model and the configuration of a server: from its report if it is running, and otherwise from its lines.
+/// Reads a server: from its report if it is running, and otherwise from its lines.
 /// `secrets` gives each password a reference.
 pub fn read_server(
     server: &ExistingServer,
@@ -86,14 +130,8 @@ pub fn read_server(
     let mut reference = |password: FoundPassword<'_>| secrets.reference(password);
     let mut diagnostics = Diagnostics::default();
     if let Some(live) = &server.live {
-        let mut reported = live.reported.clone();
-        reported.config.kind = node_kind;
-        let LoweredServer { mut model, config, lines } =
-            lower_reported(&reported, name, *target, start, &mut reference);
-        let modules = live.observed.modules.iter().map(|name| module::canonical_name(name).to_owned());
-        record_modules(&mut model, Some(modules.collect()));
-        record_intent(&mut model, live.intent, server.declaration.span);
-        return Lowered { model, config, lines, diagnostics };
+        let running = read_running(live, &Spanned::new(name.value, start), &mut reference);
+        return Lowered::new(server, start, running, diagnostics);
     }
 
     let mut input = ServerInput {
@@ -114,24 +152,19 @@ pub fn read_server(
     } else {
         acl_file_errors(server, target)
     };
-    let LoweredServer { mut model, mut config, mut lines } =
-        lower_server(&input, sources, &mut reference, &mut diagnostics);
+    let mut written = read_written(&input, sources, &mut reference, &mut diagnostics);
 
     let bundled = server.image_modules(target);
     let is_partly_read = server.unknowns.iter().any(|unknown| unknown.scope == UnknownScope::AnySetting);
     // If a part of the configuration was not read, an empty list does not show that there are no modules.
-    config.bundled_modules = (!is_partly_read || !bundled.is_empty()).then_some(bundled);
-    if !is_partly_read {
-        record_modules(&mut model, config.known_modules().map(|modules| modules.into_keys().collect()));
-    }
-    model.runtime.clone_from(&server.runtime);
+    written.config.bundled_modules = (!is_partly_read || !bundled.is_empty()).then_some(bundled);
 
-    // Lines that cannot be parsed never reach `lower_server`, so they are listed as skipped here.
+    // Lines that cannot be parsed never reach `read_written`, so they are listed as skipped here.
     let mut unparsable = unparsable_lines(server);
     if node_kind == NodeKind::Memcached {
         unparsable.extend(syntax_errors.iter().map(|(span, _)| *span));
     }
-    lines.skipped.extend(unparsable.into_iter().map(|span| SkippedLine {
+    written.lines.skipped.extend(unparsable.into_iter().map(|span| SkippedLine {
         span,
         key: None,
         reason: SkipReason::Unparsable,
@@ -146,25 +179,7 @@ pub fn read_server(
             .into_iter()
             .map(|(span, error)| Diagnostic::new(builtin::SYNTAX, span, error.to_string())),
     );
-    Lowered { model, config, lines, diagnostics }
-}
-
-/// Stores the names of the server's modules, for the rules that compare the servers of a replica set.
-fn record_modules(model: &mut Model, names: Option<BTreeSet<String>>) {
-    if let Some(deployment) = model.deployments.last_mut() {
-        deployment.existing_modules = names;
-    }
-}
-
-/// Stores what a running server is meant for, as if a spec had said it with `purpose` and `survives`.
-fn record_intent(model: &mut Model, intent: Intent, span: Span) {
-    for deployment in &mut model.deployments {
-        let spec = Arc::make_mut(&mut deployment.spec);
-        spec.purpose = intent.purpose.map(|purpose| Spanned::new(purpose, span));
-        if intent.survives_nothing {
-            spec.survives = Some(Spanned::new(Survives::Nothing, span));
-        }
-    }
+    Lowered::new(server, input.version_span, written, diagnostics)
 }
 
 fn acl_file_errors(server: &ExistingServer, target: &Target) -> Vec<(Span, SyntaxErrorKind)> {

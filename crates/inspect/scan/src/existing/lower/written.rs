@@ -1,16 +1,12 @@
 //! Reads the configuration of a server that has no spec, such as a redis.conf or the flags of a container.
 //!
-//! The result is a model for the lint rules, and the [`ServerConfig`] that `diff` and `import` compare. Values go
-//! through the same parsers as those of a spec, but nothing is derived: the server has exactly the settings and users
-//! that it is given.
-//!
-//! The reader groups the lines by setting, decides which of them take effect ([`Repeat`]), and parses those into a
-//! [`Meaning`]. Each setting then goes to three places:
-//!
-//! - the model, through the `add_…` methods;
-//! - the [`ServerConfig`], through the `record…` methods;
-//! - [`ReadLines`], which says for each line whether it decides a setting or was skipped, and why.
+//! Values go through the same parsers as those of a spec, but nothing is derived: the server has exactly the settings and
+//! users that it is given. The reader groups the lines by setting, decides which of them take effect ([`Repeat`]), and parses
+//! those into a [`Setting`]. [`ReadLines`] says for each line whether it decides a setting or was skipped, and why.
 
+use super::input::{FoundPassword, ReferencePassword, ServerInput};
+use crate::server::WrittenOption;
+use cachewright_model::Doubt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -20,18 +16,15 @@ use cachewright_model::setting_parser::{
     report_conflicts, resolve,
 };
 use cachewright_model::spec::secrets::may_hold_secret;
-use cachewright_model::spec::{HostSpec, Platform, SecretRef};
 use cachewright_model::users::{Users, UsersOrigin};
 use cachewright_model::{
-    ConfigEntry, ConfigValue, Deployment, Host, HostId, Model, Monitor, Node, NodeId, NodeKind, Origin,
-    ReadConfig, Secret, ServerConfig, Setting, SettingKey, SettingValue, Settings, Topology, UnknownValue,
-    ValueOrigin,
+    ConfigValue, Monitor, NodeKind, Origin, Secret, ServerConfig, Setting, SettingKey, UnknownValue,
 };
 use cachewright_servers::catalog::memcached::OptionValue;
 use cachewright_servers::catalog::sentinel::{SentinelRepeat, SentinelScope};
 use cachewright_servers::catalog::{Directive, RepeatBehavior, SettingOwner, Target};
-use cachewright_servers::names::{ACLFILE, MONITOR, PORT, REQUIREPASS, USER};
-use cachewright_servers::text::acl::{AclFile, AclUser, read_conf_user};
+use cachewright_servers::names::{ACLFILE, MONITOR, REQUIREPASS, USER};
+use cachewright_servers::text::acl::{AclUser, read_conf_user};
 use cachewright_servers::text::conf::{Arg, ConfDirective};
 use cachewright_servers::value::{
     HostnamePolicy, SpecValue, Value, takes_list, validate_directive, validate_sentinel,
@@ -41,160 +34,54 @@ use cachewright_servers::{catalog, text};
 use super::read_lines::{DecidingLines, LineKey, ReadLines, Refusal, SkipReason, SkippedLine};
 use super::users::existing_users;
 
-/// The name and address of the host. A configuration file does not say where it runs.
-const HOST: &str = "server";
-
-/// What one existing server reads at startup.
-#[derive(Debug)]
-pub(super) struct ServerInput<'a> {
-    pub kind: NodeKind,
-    pub name: Spanned<String>,
-    pub target: Target,
-    /// Where the version is stated, or else `start`.
-    pub version_span: Span,
-    /// An empty span at the start of the configuration, for findings that belong to no line.
-    pub start: Span,
-    /// The lines of a server or sentinel in the order that it reads them, from all of its files and flags.
-    pub lines: Vec<(SourceId, &'a ConfDirective)>,
-    pub acl_file: Option<(SourceId, &'a AclFile)>,
-    /// The options of memcached, in order.
-    pub options: Vec<WrittenOption>,
-}
-
-/// One occurrence of a memcached option.
-#[derive(Debug, Clone)]
-pub struct WrittenOption {
-    /// Its long name.
-    pub name: Spanned<String>,
-    /// `None` for a flag, which then has the span of the name.
-    pub value: Spanned<Option<String>>,
-}
-
-impl WrittenOption {
-    /// The value as a list of arguments, which is empty for a flag.
-    fn words(&self) -> Value {
-        Value::Args(self.value.value.iter().map(|text| text.clone().into_bytes()).collect())
-    }
-}
-
-/// A password in the configuration of an existing server.
-#[derive(Clone, Copy)]
-pub struct FoundPassword<'a> {
-    pub value: &'a [u8],
-    /// Whether the value is the SHA-256 of the password.
-    pub is_hash: bool,
-    /// The user or directive that has it.
-    pub owner: &'a str,
-    pub span: Span,
-}
-
-/// Replaces a password with a reference. Equal passwords must get equal references.
-pub(super) type ReferencePassword<'a> = dyn FnMut(FoundPassword<'_>) -> SecretRef + 'a;
-
-/// One existing server, from its files or from its own report.
-#[derive(Debug, Clone)]
-pub(super) struct LoweredServer {
-    /// The last deployment of the model has the server as its only node. For a sentinel, the model also has a
-    /// deployment for each monitored primary, of which only the address is known.
-    ///
-    /// The caller sets its [`Model::knowledge`] and [`Model::runtime`].
-    pub model: Model,
-    /// The origin of each setting is its last line. Lines that the server refuses are [`UnknownValue::NotUnderstood`].
+/// What the lines of one server mean.
+pub(super) struct WrittenServer {
+    /// Lines that the server refuses are [`UnknownValue::NotUnderstood`].
     pub config: ServerConfig,
+    /// Whether the input declares any user. Otherwise, the server only has its built-in default user.
+    pub declares_users: bool,
+    pub monitors: Vec<Monitor>,
     pub lines: ReadLines,
 }
 
-/// Builds the model and the configuration of an existing server.
+/// Reads the settings and users of an existing server.
 ///
 /// Reports mistakes in the values that take effect. Lines that are overridden or have the wrong number of arguments are
 /// not reported: `cachewright-lint` validates whole files.
-pub(super) fn lower_server(
+pub(super) fn read_written(
     input: &ServerInput<'_>,
     sources: &Sources,
     reference: &mut ReferencePassword<'_>,
     diagnostics: &mut Diagnostics,
-) -> LoweredServer {
-    let mut deployment = Deployment::new(input.kind, input.name.clone(), input.target, input.version_span);
+) -> WrittenServer {
+    let config = ServerConfig::new(input.kind, input.target);
     let name = input.name.as_str();
     let context = ConfigContext {
-        owner: if deployment.is_sentinel() { Owner::Sentinels(name) } else { Owner::Deployment(name) },
+        owner: if input.kind == NodeKind::Sentinel {
+            Owner::Sentinels(name)
+        } else {
+            Owner::Deployment(name)
+        },
         target: &input.target,
         version_span: input.version_span,
         sources,
-        scope: if deployment.is_memcached() { ConfigScope::Memcached } else { ConfigScope::Server },
+        scope: if input.kind == NodeKind::Memcached { ConfigScope::Memcached } else { ConfigScope::Server },
     };
-    let mut model = Model::new("existing".to_owned(), input.start);
-    let config = ServerConfig::new(input.kind, input.target);
     let mut reader = Reader { input, reference, diagnostics, config, lines: ReadLines::default() };
 
     // First the plain settings, then the users and `sentinel` lines.
-    let merged = match input.kind {
-        NodeKind::Server | NodeKind::Sentinel => reader.directives(context),
-        NodeKind::Memcached => reader.options(context),
-    };
-    let requirepass = merged.requirepass();
-    deployment.invalid_settings = merged.invalid_settings;
-    if deployment.is_memcached() {
-        deployment.misread_options = merged.misread_options.into_keys().collect();
-    }
-    add_own_node(&mut model, &mut deployment, merged.settings, input.start);
-
-    if !deployment.is_memcached() {
-        let declared = reader.read_users();
-        reader.add_users(&mut deployment, &declared, requirepass.as_ref());
-    }
-    if deployment.is_sentinel() {
-        reader.add_sentinel_lines(&mut deployment, &mut model, context);
-    }
-    model.deployments.push(deployment);
-    LoweredServer { model, config: reader.config, lines: reader.lines }
-}
-
-/// Gives the deployment of an existing server its one node, with these settings.
-pub(super) fn add_own_node(model: &mut Model, deployment: &mut Deployment, settings: Settings, start: Span) {
-    let mut port = deployment.kind.default_port();
-    if deployment.is_memcached() {
-        port = settings.get(PORT).and_then(|port| port.first_arg()?.parse().ok()).unwrap_or(port);
-    }
-    let host = Spanned::new(HOST.to_owned(), start);
-    let mut node = add_node(model, host.clone(), host, port);
-    if deployment.is_memcached() {
-        // The model keeps the options of memcached on the node, and directives on the deployment.
-        node.overrides = settings;
+    let mut declares_users = false;
+    let mut monitors = Vec::new();
+    if input.kind == NodeKind::Memcached {
+        reader.options(context);
     } else {
-        deployment.shared_settings = Arc::new(settings);
+        reader.directives(context);
+        declares_users = reader.read_users();
     }
-    deployment.nodes.push(node);
-}
-
-/// A deployment that represents a primary which a sentinel monitors. Its host is added to `model`.
-pub(super) fn monitored_primary(
-    model: &mut Model,
-    target: Target,
-    address: Spanned<String>,
-    port: u16,
-    monitor: Monitor,
-) -> Deployment {
-    let start = monitor.sentinel_set.span;
-    let name = Spanned::new(monitor.master_name.clone(), start);
-    Deployment {
-        nodes: vec![add_node(model, name.clone(), address, port)],
-        topology: Topology::Sentinel { primary: 0, monitor },
-        ..Deployment::new(NodeKind::Server, name, target, start)
+    if input.kind == NodeKind::Sentinel {
+        monitors = reader.read_sentinel_lines(context);
     }
-}
-
-/// Adds a host, and returns a node on it that has its name.
-fn add_node(model: &mut Model, name: Spanned<String>, address: Spanned<String>, port: u16) -> Node {
-    let node = Node {
-        id: NodeId(name.value.clone()),
-        host: HostId(model.hosts.len()),
-        span: name.span,
-        port,
-        overrides: Settings::default(),
-    };
-    model.hosts.push(Host { name, address, spec: HostSpec::default(), platform: Platform::default() });
-    node
+    WrittenServer { config: reader.config, declares_users, monitors, lines: reader.lines }
 }
 
 /// One line that sets a setting. In `sentinel NAME PRIMARY VALUE`, the name is `NAME`, and the arguments are `VALUE`.
@@ -235,6 +122,11 @@ impl<'a> Line<'a> {
         self.args.iter().map(|arg| arg.value.clone()).collect()
     }
 
+    /// A setting that names another server. Findings about it are about the address, so they show the whole line.
+    fn as_setting(&self, key: &SettingKey, target: &Target, value: &Value) -> Setting {
+        Setting::new(key, target, ConfigValue::Known(value.clone()), Origin::Written(Some(self.span)))
+    }
+
     fn text(&self) -> String {
         self.args.iter().map(Arg::to_string_lossy).collect::<Vec<_>>().join(" ")
     }
@@ -248,13 +140,6 @@ type LinesByName<'a> = BTreeMap<String, Vec<Line<'a>>>;
 struct PrimaryLines<'a> {
     monitor: Vec<Line<'a>>,
     settings: LinesByName<'a>,
-}
-
-/// The arguments of `sentinel monitor PRIMARY ADDRESS PORT QUORUM`.
-struct MonitorLine {
-    address: Spanned<String>,
-    port: u16,
-    quorum: Spanned<i64>,
 }
 
 /// How the lines of a setting combine.
@@ -273,18 +158,14 @@ impl Repeat {
 
 /// What the lines of a setting mean to the server.
 enum Meaning {
-    /// One value for each line.
-    Values(Vec<Value>),
-    /// One value for each line, but a finding says that they are probably not what the user meant.
-    Suspect(Vec<Value>),
-    /// The reference that replaces a password in the model, and the password itself.
-    Password(SecretRef, Secret),
+    Accepted(Setting),
+    /// A finding says that the value is probably not what the user meant.
+    Suspect(Setting),
     /// The name or the value is not accepted.
     Refused(Refusal),
 }
 
-/// Reads one [`ServerInput`]. Its methods return the settings for the model, and fill in `config` and `lines` on the
-/// way.
+/// Reads one [`ServerInput`] into `config` and `lines`.
 struct Reader<'a, 'r> {
     input: &'a ServerInput<'a>,
     reference: &'a mut ReferencePassword<'r>,
@@ -295,7 +176,7 @@ struct Reader<'a, 'r> {
 
 impl<'a> Reader<'a, '_> {
     /// Reads the directives of redis.conf, except for `user` and `sentinel` lines.
-    fn directives(&mut self, context: ConfigContext<'_>) -> MergedConfig {
+    fn directives(&mut self, context: ConfigContext<'_>) {
         let target = context.target;
         let mut merged = MergedConfig::default();
         for (name, lines) in &group_directives(self.input) {
@@ -313,7 +194,7 @@ impl<'a> Reader<'a, '_> {
                 None if !is_name || may_hold_secret(name) => Meaning::Refused(Refusal::Name),
                 // `replicaof`, which the parser for specs would reject.
                 Some((directive, _)) if directive.owner == SettingOwner::Server => {
-                    add_role(&mut merged, directive, last, target)
+                    read_role(directive, last, target, &mut merged)
                 }
                 // A wrong number of arguments, which `cachewright-lint` reports.
                 Some((_, facts)) if !takes_list(facts) && lines.iter().any(|line| line.args.len() != 1) => {
@@ -328,10 +209,14 @@ impl<'a> Reader<'a, '_> {
                 self.record_lines(SettingKey::setting(target, name), lines, repeat, meaning);
             }
         }
-        merged
+        self.add_doubts(&merged);
     }
 
-    /// Adds a setting to the model. `lines` are all of its occurrences.
+    fn add_doubts(&mut self, merged: &MergedConfig) {
+        Arc::make_mut(&mut self.config.doubts).include(&merged.doubts());
+    }
+
+    /// Parses a setting, and adds it to `merged`. `lines` are all of its occurrences.
     fn add_setting(
         &mut self,
         merged: &mut MergedConfig,
@@ -357,32 +242,27 @@ impl<'a> Reader<'a, '_> {
             texts: &texts,
             context,
         };
-        let (parsed, meaning) = match last.args {
+        let findings_before = self.diagnostics.len();
+        let parsed = match last.args {
             [password] if resolved.is_secret() && !password.value.is_empty() => {
                 let value = password.value.as_slice();
                 let found = FoundPassword { value, is_hash: false, owner: resolved.name(), span: raw.span };
-                let secret = (self.reference)(found);
-                let parsed = ParsedEntry::new(SettingValue::Secret(secret.clone()));
-                (Some(parsed), Meaning::Password(secret, Secret(value.to_vec())))
+                let reference = Some((self.reference)(found));
+                Some(ParsedEntry::new(ConfigValue::Secret { reference, value: Some(Secret(value.to_vec())) }))
             }
             _ => {
                 let values: Vec<_> = effective.iter().map(Line::values).collect();
-                // A value that parses, but adds a finding, is suspect.
-                let findings_before = self.diagnostics.len();
-                let parsed = parse_lines(&raw, &resolved, &values, self.diagnostics);
-                let meaning = match &parsed {
-                    None => Meaning::Refused(Refusal::Value),
-                    Some(parsed) if self.diagnostics.len() > findings_before => {
-                        Meaning::Suspect(parsed.value.values())
-                    }
-                    Some(parsed) => Meaning::Values(parsed.value.values()),
-                };
-                (parsed, meaning)
+                parse_lines(&raw, &resolved, &values, self.diagnostics)
             }
         };
         let overridden: Vec<Span> = overridden.iter().map(|line| line.name.span).collect();
-        merged.add(None, ConfigLevel::Deployment, &raw, &overridden, &resolved, parsed);
-        meaning
+        merged.add(None, ConfigLevel::File, &raw, &overridden, &resolved, parsed);
+        match merged.settings.get(resolved.name()).cloned() {
+            None => Meaning::Refused(Refusal::Value),
+            // A value that parses, but adds a finding, is suspect.
+            Some(setting) if self.diagnostics.len() > findings_before => Meaning::Suspect(setting),
+            Some(setting) => Meaning::Accepted(setting),
+        }
     }
 
     fn skip(&mut self, spans: impl Iterator<Item = Span>, key: Option<&SettingKey>, reason: SkipReason) {
@@ -407,24 +287,21 @@ impl<'a> Reader<'a, '_> {
     /// Adds a setting to the [`ServerConfig`], and records the lines that decide it. `spans` and `words` have one item
     /// for each line that is in effect.
     fn record(&mut self, key: SettingKey, spans: Vec<Span>, words: Vec<Value>, meaning: Meaning) {
-        let origin = ValueOrigin::Written(spans.last().copied());
+        let last_line = spans.last().copied();
         let mut lines = DecidingLines { literal_spans: spans.clone(), spans, ..DecidingLines::default() };
-        match meaning {
-            Meaning::Values(values) => self.config.set(key.clone(), values, origin),
-            Meaning::Suspect(values) => {
+        let setting = match meaning {
+            Meaning::Accepted(setting) => setting,
+            Meaning::Suspect(setting) => {
                 lines.suspect_words = Some(words);
-                self.config.set(key.clone(), values, origin);
-            }
-            Meaning::Password(reference, password) => {
-                let value = ConfigValue::Secret { reference: Some(reference), value: Some(password) };
-                self.config.insert(key.clone(), ConfigEntry::new(value, origin));
+                setting
             }
             Meaning::Refused(refusal) => {
                 lines.refusal = Some(refusal);
                 let value = ConfigValue::Unknown(UnknownValue::NotUnderstood(words));
-                self.config.insert(key.clone(), ConfigEntry::new(value, origin));
+                Setting::new(&key, &self.config.target, value, Origin::Written(last_line))
             }
-        }
+        };
+        self.config.insert_normalized(&key, Setting { last_line, ..setting });
         // `literal_spans` are the parts that are kept as written, and a password is replaced with a reference.
         if key.is_secret() && lines.refusal.is_none() {
             lines.literal_spans.clear();
@@ -432,9 +309,8 @@ impl<'a> Reader<'a, '_> {
         self.lines.deciding.insert(LineKey::Setting(key), lines);
     }
 
-    /// Adds the users to the [`ServerConfig`], and returns their declarations: those of the ACL file, then those of
-    /// `user` lines.
-    fn read_users(&mut self) -> Vec<(SourceId, AclUser)> {
+    /// Reads the users of the ACL file, and then those of `user` lines. Returns whether there are any.
+    fn read_users(&mut self) -> bool {
         let input = self.input;
         let mut declared: Vec<(SourceId, AclUser)> = Vec::new();
         if let Some((source, file)) = input.acl_file {
@@ -450,10 +326,9 @@ impl<'a> Reader<'a, '_> {
             }
         }
 
-        let mut rules = BTreeMap::new();
         for (source, user) in &declared {
             let name = user.name.to_string_lossy().into_owned();
-            let lines = self.lines.deciding.entry(LineKey::User(name.clone())).or_default();
+            let lines = self.lines.deciding.entry(LineKey::User(name)).or_default();
             // Everything but the passwords is kept as written: the other rules, the invalid ones, and the name.
             let literals = user.rules.rules.iter().filter(|rule| !rule.rule.has_password());
             let errors = user.rules.errors.iter().map(|error| error.span);
@@ -463,58 +338,41 @@ impl<'a> Reader<'a, '_> {
             if !user.rules.errors.is_empty() {
                 lines.refusal = Some(Refusal::Value);
             }
-            rules.insert(name, user.rules.without_spans());
         }
-        self.config.users = if input.acl_file.is_some() {
-            // With an ACL file, `requirepass` has no effect.
-            Users::from_rules(rules, None, self.config.acl_dialect())
-        } else if self.config.text(ACLFILE).is_some() {
-            // It names an ACL file that is not part of the input.
-            let mut users = Users::unknown("its ACL file could not be read");
-            users.origin = UsersOrigin::Declared(None);
-            users
-        } else {
-            let requirepass = self.config.setting(REQUIREPASS).value;
-            Users::from_rules(rules, requirepass.password(), self.config.acl_dialect())
-        };
-        declared
-    }
-
-    /// Adds the users to the model.
-    fn add_users(
-        &mut self,
-        deployment: &mut Deployment,
-        declared: &[(SourceId, AclUser)],
-        requirepass: Option<&Spanned<SecretRef>>,
-    ) {
-        let input = self.input;
         // With an ACL file, `requirepass` has no effect.
-        let requirepass = if input.acl_file.is_some() { None } else { requirepass };
-        deployment.users =
-            existing_users(deployment, declared, requirepass, input.start, self.reference, self.diagnostics);
-        // Mark users with invalid rules as refused, unless the version is so new that it may have commands that the
-        // catalog lacks.
+        let requirepass = if input.acl_file.is_some() { None } else { self.config.setting(REQUIREPASS) };
+        let users =
+            existing_users(&self.config, &declared, requirepass, input, self.reference, self.diagnostics);
+        // A version that is newer than the catalog may have the commands that make a rule look invalid.
         if !input.target.is_newer_than_catalog() {
-            for user in deployment.users.iter().filter(|user| !user.rules_valid) {
+            for user in users.iter().filter(|user| !user.rules_valid) {
                 let key = LineKey::User(user.name.value.clone());
                 self.lines.deciding.entry(key).or_default().refusal = Some(Refusal::Value);
             }
         }
+        self.config.users = Users::new(UsersOrigin::Declared(None), users);
+        if input.acl_file.is_none() && self.config.setting(ACLFILE).is_some_and(|file| file.text().is_some())
+        {
+            // It names an ACL file that is not part of the input.
+            self.config.users = Users::new(UsersOrigin::Declared(None), []);
+            self.config.users.mark_incomplete("its ACL file could not be read");
+        }
+        !declared.is_empty()
     }
 
-    /// Adds the global `sentinel` directives to `set`, and a deployment for each monitored primary to `model`.
-    fn add_sentinel_lines(&mut self, set: &mut Deployment, model: &mut Model, context: ConfigContext<'_>) {
+    /// Reads the `sentinel` lines, and returns how the sentinel monitors each primary.
+    fn read_sentinel_lines(&mut self, context: ConfigContext<'_>) -> Vec<Monitor> {
         let input = self.input;
         let (globals, primaries) = self.group_sentinel_lines();
         let in_scope = |scope| ConfigContext { scope: ConfigScope::Sentinel(&input.name, scope), ..context };
         let globals = self.sentinel_settings(&globals, None, in_scope(SentinelScope::Global));
-        set.global_directives = globals.settings;
-        set.invalid_settings.extend(globals.invalid_settings);
+        Arc::make_mut(&mut self.config.doubts).add_each(globals.invalid_settings, Doubt::Invalid);
 
+        let mut monitors = Vec::new();
         for (name, lines) in &primaries {
             let context =
                 ConfigContext { owner: Owner::Deployment(name), ..in_scope(SentinelScope::Primary) };
-            let Some(MonitorLine { address, port, quorum }) = self.read_monitor(name, &lines.monitor) else {
+            let Some(quorum) = self.read_monitor(name, &lines.monitor) else {
                 // The `monitor` line is the one mistake to report, so findings about this primary's settings are
                 // dropped.
                 let earlier_findings = std::mem::take(self.diagnostics);
@@ -523,39 +381,36 @@ impl<'a> Reader<'a, '_> {
                 continue;
             };
             let merged = self.sentinel_settings(&lines.settings, Some(name), context);
-            let monitor = Monitor {
+            Arc::make_mut(&mut self.config.doubts).add_each(merged.invalid_settings, Doubt::Invalid);
+            monitors.push(Monitor {
                 uses_certificate: false,
                 sentinel_set: Spanned::new(input.name.value.clone(), input.start),
                 quorum,
                 master_name: name.clone(),
                 settings: merged.settings,
                 misread_settings: merged.misread_options.into_keys().collect(),
-            };
-            let primary = monitored_primary(model, input.target, address, port, monitor);
-            model.deployments.push(Deployment { invalid_settings: merged.invalid_settings, ..primary });
+            });
         }
+        monitors
     }
 
-    /// Records the `monitor` lines of a primary, and parses the last one. `None` if there is none, or it is malformed.
-    fn read_monitor(&mut self, primary: &str, lines: &[Line<'_>]) -> Option<MonitorLine> {
+    /// Records the `monitor` lines of a primary, and returns the quorum of the last one. `None` if there is none, or it is
+    /// malformed.
+    fn read_monitor(&mut self, primary: &str, lines: &[Line<'_>]) -> Option<Spanned<i64>> {
         let target = self.input.target;
         let last = lines.last()?;
         let directive = catalog::sentinel::directive(target, MONITOR)?;
         let validation = validate_sentinel(directive, &last.values(), HostnamePolicy::Resolved, &target);
+        let key = SettingKey::sentinel(&target, MONITOR, Some(primary));
         let meaning = match validation.value() {
-            Some(value) => Meaning::Values(vec![value.clone()]),
+            Some(value) => Meaning::Accepted(last.as_setting(&key, &target, value)),
             None => Meaning::Refused(Refusal::Value),
         };
-        self.record_lines(
-            SettingKey::sentinel(&target, MONITOR, Some(primary)),
-            lines,
-            Repeat::LastWins,
-            meaning,
-        );
-        let [address, port, quorum] = last.args else { return None };
+        self.record_lines(key, lines, Repeat::LastWins, meaning);
+        let [_address, port, quorum] = last.args else { return None };
+        port.to_string_lossy().parse::<u16>().ok()?;
         let quorum = last.arg(quorum);
-        let quorum = Spanned::new(quorum.parse().ok()?, quorum.span);
-        Some(MonitorLine { address: last.arg(address), port: port.to_string_lossy().parse().ok()?, quorum })
+        Some(Spanned::new(quorum.parse().ok()?, quorum.span))
     }
 
     /// Reads the `sentinel` settings of one primary, or the global ones if `primary` is `None`.
@@ -628,7 +483,7 @@ impl<'a> Reader<'a, '_> {
     }
 
     /// Reads the options of memcached.
-    fn options(&mut self, context: ConfigContext<'_>) -> MergedConfig {
+    fn options(&mut self, context: ConfigContext<'_>) {
         let input = self.input;
         let mut by_name: BTreeMap<&str, Vec<&WrittenOption>> = BTreeMap::new();
         for option in &input.options {
@@ -668,7 +523,7 @@ impl<'a> Reader<'a, '_> {
             };
             let meaning = match self.add_option(&mut merged, &raw, &value) {
                 // The value of an unknown option may be a password.
-                Meaning::Values(_) if known.is_none() => Meaning::Refused(Refusal::Name),
+                Meaning::Accepted(_) if known.is_none() => Meaning::Refused(Refusal::Name),
                 meaning => meaning,
             };
             let key = SettingKey::setting(context.target, name);
@@ -678,10 +533,10 @@ impl<'a> Reader<'a, '_> {
             self.record(key, spans, words, meaning);
         }
         report_conflicts(&merged, context, self.diagnostics);
-        merged
+        self.add_doubts(&merged);
     }
 
-    /// Adds an option of memcached to the model.
+    /// Parses an option of memcached, and adds it to `merged`.
     fn add_option(
         &mut self,
         merged: &mut MergedConfig,
@@ -696,12 +551,12 @@ impl<'a> Reader<'a, '_> {
             }
         };
         let parsed = parse_value(raw, &resolved, value, self.diagnostics);
-        let meaning = match &parsed {
-            Some(parsed) => Meaning::Values(parsed.value.values()),
-            None => Meaning::Refused(Refusal::Value),
-        };
-        merged.add(None, ConfigLevel::Deployment, raw, &[], &resolved, parsed);
-        meaning
+        merged.add(None, ConfigLevel::File, raw, &[], &resolved, parsed);
+        merged
+            .settings
+            .get(resolved.name())
+            .cloned()
+            .map_or(Meaning::Refused(Refusal::Value), Meaning::Accepted)
     }
 }
 
@@ -723,12 +578,12 @@ fn group_directives<'a>(input: &ServerInput<'a>) -> LinesByName<'a> {
     by_name
 }
 
-/// Adds `replicaof`, which a spec cannot set, because servers change it at every failover.
-fn add_role(
-    merged: &mut MergedConfig,
+/// Parses `replicaof`, which a spec cannot set, because servers change it at every failover.
+fn read_role(
     directive: &'static Directive,
     line: &Line<'_>,
     target: &Target,
+    merged: &mut MergedConfig,
 ) -> Meaning {
     let args: Vec<&[u8]> = line.args.iter().map(|arg| arg.value.as_slice()).collect();
     let validation = validate_directive(directive, &args, target);
@@ -736,15 +591,5 @@ fn add_role(
         merged.invalid_settings.insert(directive.name.to_owned());
         return Meaning::Refused(Refusal::Value);
     };
-    merged.settings.set(Setting {
-        name: directive.name.to_owned(),
-        directive: Some(directive),
-        value: SettingValue::Value(value.clone()),
-        // Findings about it are about the address, so they show the whole line.
-        origin: Origin::Deployment(line.span),
-        value_span: None,
-        line_spans: Vec::new(),
-        overridden: Vec::new(),
-    });
-    Meaning::Values(vec![value.clone()])
+    Meaning::Accepted(line.as_setting(&SettingKey::setting(target, directive.name), target, value))
 }

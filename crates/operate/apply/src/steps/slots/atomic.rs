@@ -18,7 +18,7 @@ use ::redis::Value;
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ClientError, Identity, Observed};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{ReadConfig, SLOT_COUNT, Slots};
+use cachewright_model::{SLOT_COUNT, Slots};
 use cachewright_plan::{Group, Memory};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::{CLUSTER_DATABASES, MASTERUSER};

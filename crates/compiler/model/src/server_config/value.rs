@@ -1,36 +1,11 @@
-//! The value of one setting on one server, and where it came from.
+//! The value of one setting on one server.
 
 use std::fmt;
 
-use cachewright_diagnostic::Span;
 use cachewright_servers::value::Value;
 
+use crate::Secret;
 use crate::spec::SecretRef;
-use crate::{Derivation, Secret};
-
-#[derive(Clone, PartialEq, Eq)]
-pub struct ConfigEntry {
-    pub value: ConfigValue,
-    pub origin: ValueOrigin,
-    /// Whether the value must not be shown although the setting is no password, because it may contain one.
-    pub is_confidential: bool,
-    /// Whether a `${NAME}` in the password is a placeholder for a part that is only known at run time, and not literal
-    /// text.
-    pub is_placeholder: bool,
-}
-
-impl fmt::Debug for ConfigEntry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let value: &dyn fmt::Debug = if self.is_confidential { &"(confidential)" } else { &self.value };
-        f.debug_tuple("ConfigEntry").field(value).field(&self.origin).finish()
-    }
-}
-
-impl ConfigEntry {
-    pub fn new(value: ConfigValue, origin: ValueOrigin) -> Self {
-        ConfigEntry { value, origin, is_confidential: false, is_placeholder: false }
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConfigValue {
@@ -51,9 +26,27 @@ pub enum ConfigValue {
     Unknown(UnknownValue),
 }
 
+/// Shows a password as its reference, never its value.
+impl fmt::Display for ConfigValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ConfigValue::Secret { reference: Some(reference), .. } => write!(f, "the secret {reference}"),
+            ConfigValue::Secret { reference: None, .. } => f.write_str("a secret"),
+            other => {
+                f.write_str(&other.lines().iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
+            }
+        }
+    }
+}
+
 impl ConfigValue {
+    /// A password of a spec, whose value has not been looked up.
+    pub fn from_reference(reference: SecretRef) -> Self {
+        ConfigValue::Secret { reference: Some(reference), value: None }
+    }
+
     /// From one value for each line that is in effect.
-    pub(super) fn from_lines(mut values: Vec<Value>) -> Self {
+    pub fn from_lines(mut values: Vec<Value>) -> Self {
         if values.len() > 1 {
             return ConfigValue::Repeated(values);
         }
@@ -106,31 +99,4 @@ pub enum UnknownValue {
     /// Lines that are invalid, are not in the catalog, or have parts that are only known at run time. Each is a
     /// [`Value::Args`] with its words, so that an edit still shows.
     NotUnderstood(Vec<Value>),
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ValueOrigin {
-    /// The default of the version, or of the managed service.
-    Default,
-    /// A spec, a configuration file or a command line sets it.
-    Written(Option<Span>),
-    /// A spec derives it from the part at the span.
-    Derived(Derivation, Span),
-    /// A running server reports it.
-    Reported,
-}
-
-impl ValueOrigin {
-    pub fn span(self) -> Option<Span> {
-        match self {
-            ValueOrigin::Written(span) => span,
-            ValueOrigin::Derived(_, span) => Some(span),
-            ValueOrigin::Default | ValueOrigin::Reported => None,
-        }
-    }
-
-    /// Whether the server's files have a line for it.
-    pub fn is_configured(self) -> bool {
-        matches!(self, ValueOrigin::Written(_) | ValueOrigin::Derived(..))
-    }
 }
