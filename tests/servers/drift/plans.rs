@@ -2,6 +2,7 @@
 //! which must then have no drift from the new spec; the server must refuse changes that need a restart. After all
 //! live changes, the server must be the same as one restarted with the new files.
 
+use cachewright_diagnostic::Span;
 use cachewright_model::SettingKey;
 use cachewright_model::Settings;
 
@@ -185,7 +186,7 @@ fn try_setting(
             &SettingKey::setting(target, facts.name),
             target,
             ConfigValue::Known(value),
-            Origin::Default,
+            Origin::Deployment(Span::default()),
         );
         let changes = old.changes_to(&old.with_settings(std::slice::from_ref(&setting)));
         let change = match changes.as_slice() {

@@ -44,7 +44,7 @@ pub(crate) fn check(model: &Model, deployment: &Deployment) -> Vec<Diagnostic> {
     if let Some(sentinels) = model.sentinels_of(deployment)
         && sentinels.user(PROXY_USER).is_none()
         && sentinels.nodes.iter().any(|node| {
-            node.config.setting(REQUIREPASS).is_some()
+            node.config.has_own(REQUIREPASS)
                 || [USER, ACLFILE].iter().any(|name| node.config.setting(name).is_some())
         })
     {

@@ -33,7 +33,7 @@ fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Diagnostics {
         reported.push(span);
         let name = &set.name.value;
         // Name the node only if it has its own value, and a name that differs from the deployment's.
-        let subject = if node.config.setting(MIN_REPLICAS_TO_WRITE).is_some() && node.id.0 != *name {
+        let subject = if node.config.has_own(MIN_REPLICAS_TO_WRITE) && node.id.0 != *name {
             format!("`{}` of `{name}`", node.id)
         } else {
             format!("`{name}`")

@@ -27,7 +27,7 @@ fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Diagnostics {
         }
         reported.push(span);
         let name = &set.name.value;
-        let problem = if node.config.setting(REPLICA_READ_ONLY).is_some() {
+        let problem = if node.config.has_own(REPLICA_READ_ONLY) {
             format!("as a replica, `{}` of `{name}` accepts writes and loses them", node.id)
         } else {
             format!("replicas of `{name}` accept writes and lose them")

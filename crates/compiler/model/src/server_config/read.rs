@@ -49,6 +49,11 @@ impl ServerConfig {
         self.settings.get(self.canonical_name(name)).filter(|setting| self.is_read(setting))
     }
 
+    /// Whether it has this setting for itself, and not from the layer that it shares with its set.
+    pub fn has_own(&self, name: &str) -> bool {
+        self.settings.own.get(name).is_some()
+    }
+
     /// Like [`Self::setting`], for a `sentinel` directive that is not about one primary.
     pub fn sentinel_directive(&self, name: &str) -> Option<&Setting> {
         self.sentinel.as_ref()?.global.get(name).filter(|setting| self.is_read(setting))

@@ -433,7 +433,10 @@ mod tests {
             dialect,
             &mut |_, _, _| None,
         );
-        Users::new(crate::users::UsersOrigin::Declared(None), [user])
+        Users::new(
+            crate::users::UsersOrigin::Declared(None),
+            [user, crate::users::User::built_in(None, span, dialect)],
+        )
     }
 
     fn rules_text(rules: &[AclRule]) -> String {

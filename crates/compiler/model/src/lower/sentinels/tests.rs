@@ -58,7 +58,10 @@ fn a_set_has_nodes_plain_directives_and_sentinel_settings() {
     );
     let names: Vec<_> = set.nodes[0].config.list().map(|setting| setting.name.as_str()).collect();
     assert_eq!(names, ["bind", "dir", "loglevel", "port"]);
-    assert_eq!(lines(set.nodes[0].config.sentinel_directives()), ["deny-scripts-reconfig yes"]);
+    assert_eq!(
+        lines(set.nodes[0].config.sentinel_directives()),
+        ["announce-ip 10.0.0.1", "deny-scripts-reconfig yes"]
+    );
     assert!(set.nodes[0].config.sentinel_directive("sentinel-pass").unwrap().secret().is_some());
     let per_node: Vec<_> =
         set.nodes[1].config.sentinel_directives().map(|setting| setting.name.as_str()).collect();
@@ -108,14 +111,14 @@ fn host_names_need_resolve_hostnames() {
     let set = with_hostname("7.0", "").model.unwrap().deployments.pop().unwrap();
     assert_eq!(
         lines(set.nodes[0].config.sentinel_directives()),
-        ["announce-hostnames yes", "resolve-hostnames yes"]
+        ["announce-hostnames yes", "announce-ip cache-a.example", "resolve-hostnames yes"]
     );
     let announced = spec("7.0", "", "")
         .replace("topology", "config.replica-announce-ip.override = \"b.example\"\ntopology");
     let set = lower_spec(&announced, &[]).model.unwrap().deployments.pop().unwrap();
     assert_eq!(
         lines(set.nodes[0].config.sentinel_directives()),
-        ["announce-hostnames yes", "resolve-hostnames yes"]
+        ["announce-hostnames yes", "announce-ip 10.0.0.1", "resolve-hostnames yes"]
     );
     let explicit = with_hostname("7.0", "[sentinels.main.config]\nresolve-hostnames = false");
     assert_eq!(
