@@ -2,14 +2,10 @@
 //! which must then have no drift from the new spec; the server must refuse changes that need a restart. After all
 //! live changes, the server must be the same as one restarted with the new files.
 
-use cachewright_diagnostic::Span;
-use cachewright_model::SettingKey;
-use cachewright_model::Settings;
-
 use cachewright_change::{Action, Change, Subject};
-use cachewright_diagnostic::Diagnostics;
+use cachewright_diagnostic::{Diagnostics, Span};
 use cachewright_diff::DiffSide;
-use cachewright_model::{Checked, ConfigValue, Model, Origin, Setting};
+use cachewright_model::{Checked, ConfigValue, Model, Origin, Setting, SettingKey, Settings};
 use cachewright_platforms::render_all;
 use cachewright_render::{Artifact, RenderOptions};
 use cachewright_servers::catalog::{Directive, DirectiveFacts, SettingOwner, directives};

@@ -2,9 +2,8 @@
 //! Who can do what is computed in [`cachewright_model::access`].
 
 use cachewright_diagnostic::{Span, Spanned};
-use cachewright_model::Part;
 use cachewright_model::access::default_user;
-use cachewright_model::{ServerSet, User};
+use cachewright_model::{Part, ServerSet, User};
 use cachewright_servers::names::{ACLFILE, BIND, PROTECTED_MODE, REQUIREPASS, USER};
 use cachewright_servers::text::acl::{AclRule, write_rule};
 

@@ -1,11 +1,10 @@
 //! Finds the gaps in a check: the parts of an input that rules need, but that are unreadable or invalid. A server
 //! without gaps has had all of its settings checked.
 
-use cachewright_model::Part;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Fact, Rule};
-use cachewright_model::{Knowledge, ServerSet};
+use cachewright_model::{Knowledge, Part, ServerSet};
 use cachewright_servers::catalog::{memcached, sentinel};
 
 /// Something that a rule needs, and that is in the input but could not be read or has an error.

@@ -1,19 +1,15 @@
 //! Helpers for rules that compare an existing server with its container or unit.
 
-use cachewright_diagnostic::Fact;
-use cachewright_model::Host;
-use cachewright_model::NodeKind;
-use cachewright_model::ServerConfig;
 use std::fmt;
 use std::ops::Deref;
 use std::path::PathBuf;
 
-use cachewright_diagnostic::{Span, Spanned};
+use cachewright_diagnostic::{Fact, Span, Spanned};
 use cachewright_model::access::{
     Authentication, Reachability, authentication, is_non_empty, node_reachability,
 };
 use cachewright_model::runtime::{Mount, PortScope, PublishedPort, Runtime};
-use cachewright_model::{Fleet, Server};
+use cachewright_model::{Fleet, Host, NodeKind, Server, ServerConfig};
 use cachewright_servers::names::{
     BIND, DAEMON, DAEMONIZE, DIR, LISTEN, MAXMEMORY, MEMORY_LIMIT, PORT, REPLICAOF, REQUIREPASS, TLS_PORT,
 };

@@ -1,10 +1,10 @@
 //! The common form of rules that compare one setting with a fixed value.
 
-use crate::Context;
 use cachewright_diagnostic::Literal;
 use cachewright_model::Server;
 
 use super::nodes::{describe_nodes, group_by_span};
+use crate::Context;
 
 /// Describes such a rule: when a setting fails, and what to report. Call [`Threshold::check`] to run it.
 pub(super) struct Threshold {

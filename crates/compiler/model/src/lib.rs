@@ -86,76 +86,19 @@
 //! | which server an address means; which servers connect to which | `peers/endpoint.rs` and `resolver.rs`; `peers/link/` |
 //! | a module: its commands and types; its file in an image; its line | `schemas/modules.toml`; `images.toml`; `lower/modules.rs` |
 
-pub mod access;
-mod any_node;
-mod artifacts;
-mod backup;
-mod checked;
-mod checksum;
-mod deployment;
-mod explain;
-pub mod failover;
-mod fingerprint;
-mod keyspace;
-mod knowledge;
-mod library;
-mod listeners;
+mod analysis;
+mod declared;
 mod lower;
-mod managed;
-mod model;
-mod origin;
-pub mod peers;
-pub mod placement;
-mod platform;
-mod proxy;
-pub mod runtime;
-mod secret;
 mod server;
-mod server_config;
-mod service;
-pub mod sizing;
 pub mod spec;
 #[cfg(test)]
 mod testing;
-mod unknown;
-pub mod users;
 
-pub use self::any_node::{AnyNode, NodeLookupError};
-pub use self::artifacts::{CustomArtifact, CustomTemplates};
-pub use self::backup::{AccessKey, BACKUP_USER, Backup, BackupPolicy, REPOSITORY_USER, StatusKey};
-pub use self::checked::Checked;
-pub use self::checksum::sha256_hex;
-pub use self::deployment::Deployment;
-pub(crate) use self::deployment::ShardMember;
-pub use self::explain::{ExplainedKey, Explainer, Explanation, NoSuchSetting, SettingSource};
-pub use self::fingerprint::{Fingerprint, Fingerprints, KeyEdit};
-pub use self::keyspace::{Application, Grant, Keyspace, Tag, identifier, url_variable};
-pub use self::knowledge::Knowledge;
-pub use self::library::{ClientNeed, Library, LibraryData};
-pub use self::listeners::{BIND_SOURCE_ADDR_SINCE, ListenAddress, Listeners, is_wildcard};
+pub use self::analysis::*;
+pub use self::declared::*;
 pub use self::lower::{
-    Assumption, lower, lower_cache, lower_layers, node_type, service_version, setting_parser,
+    RequiredPermissions, RuleContext, keep_valid, lower, lower_cache, lower_layers, node_type,
+    replication_rules, sentinel_rules, service_version, setting_parser,
 };
-pub use self::managed::{
-    CacheResource, ExistingCache, KeyEffect, Managed, OtherKey, ParameterFamily, Persistence, Property,
-    PropertyEntry, PropertyValue, StatedParameters, WrittenParameter,
-};
-pub use self::model::Model;
-pub use self::origin::{Derivation, Origin};
-pub use self::peers::is_loopback;
-pub use self::placement::slots::SLOT_COUNT;
-pub use self::platform::{Advice, Capabilities};
-pub use self::proxy::{PROXY_USER, Proxy};
-pub use self::secret::{NoSecrets, Secret, SecretDamage, SecretOrigin, SecretSource};
-pub use self::server::{
-    Fleet, Host, HostId, Intent, Login, Monitor, Node, NodeId, NodeKind, Part, Server, ServerSet, Shard,
-    ShardId, SlotRange, Slots, Tls, Topology, sentinels_dir,
-};
-pub use self::server_config::{
-    ConfigValue, Differences, Doubt, Doubts, Layered, Module, ModuleDifference, NOT_REPORTED,
-    PropertyDifference, ServerConfig, Setting, SettingDifference, SettingKey, Settings, UnknownValue,
-    compare, compare_modules, hidden_directives, is_reported, words_as_values,
-};
-pub use self::service::Service;
-pub use self::unknown::{Unknown, UnknownScope};
-pub use self::users::User;
+pub use self::server::*;
+pub use self::spec::{Advice, Capabilities, Property};

@@ -1,9 +1,9 @@
 //! Helpers for unit tests: small specs, and what lowering makes of them. The lint rules do not run here.
 
-use cachewright_servers::catalog::{Build, Engine, Modules, Target};
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, merge_duplicates};
+use cachewright_servers::catalog::{Build, Engine, Modules, Target};
 
 use crate::spec::{self, MemoryFiles, Spec};
 use crate::{Model, lower_layers};

@@ -3,20 +3,17 @@
 //! Most start from `shop_model`, and edit the model directly. That skips the lint rules, so the renderer also gets
 //! values that `check` would reject.
 
-use cachewright_model::ServerConfig;
-use cachewright_model::ServerSet;
-use cachewright_model::SettingKey;
-use cachewright_model::spec::DeploymentSpec;
-use cachewright_model::users::{AclDialect, Password};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostics, Span, Spanned};
-use cachewright_model::spec::{FileReader, SecretRef, Spec, UserPassword};
+use cachewright_model::spec::{DeploymentSpec, FileReader, SecretRef, Spec, UserPassword};
+use cachewright_model::users::{AclDialect, Password};
 use cachewright_model::{
     Checked, ConfigValue, Deployment, Derivation, HostId, Login, Model, Node, NodeId, NodeKind, Origin,
-    Secret, SecretSource, Setting, Settings, Shard, ShardId, SlotRange, Slots, Topology, User, lower, spec,
+    Secret, SecretSource, ServerConfig, ServerSet, Setting, SettingKey, Settings, Shard, ShardId, SlotRange,
+    Slots, Topology, User, lower, spec,
 };
 use cachewright_render::{
     Artifact, Bytes, MANIFEST, RenderErrorKind, RenderOptions, password_index, sha256_hex,

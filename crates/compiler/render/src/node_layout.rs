@@ -4,10 +4,9 @@
 //! This module also has what else they must agree on: the unit's type, its limit on open files, and the
 //! [`start_stamp`] that tells whether the node needs a restart.
 
-use cachewright_model::Server;
 use std::collections::BTreeSet;
 
-use cachewright_model::{AnyNode, Model, Node, NodeKind, ServerConfig, Service, Setting};
+use cachewright_model::{AnyNode, Model, Node, NodeKind, Server, ServerConfig, Service, Setting};
 use cachewright_servers::catalog::{Version, memcached};
 use cachewright_servers::names::{
     AUTH_FILE, DAEMONIZE, DIR, ENABLE_SASL, INCLUDE, LOADMODULE, LOGFILE, MAXCLIENTS, NAPI_IDS, PROTOCOL,

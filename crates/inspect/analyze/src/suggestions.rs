@@ -1,12 +1,11 @@
 //! Withholds a suggested setting if writing it into the spec would make `check` report a new error or warning.
 
-use cachewright_model::SettingKey;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Level, Literal, Suggestion};
 use cachewright_lint::{apply_lints, check};
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, ConfigValue, Model, Origin, Setting};
+use cachewright_model::{AnyNode, ConfigValue, Model, Origin, Setting, SettingKey};
 use cachewright_servers::value::validate_directive;
 
 use super::NodeAnalysis;

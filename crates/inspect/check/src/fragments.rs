@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 use cachewright_compile::Compiled;
 use cachewright_diagnostic::{Diagnostic, Span, Tag};
 use cachewright_model::{Unknown, UnknownScope};
-use cachewright_scan::format::{extension, file_name, mentions_server};
-use cachewright_scan::{ConfigKind, ExistingServer, Stack};
+use cachewright_scan::{ConfigKind, ExistingServer, Stack, extension, file_name, mentions_server};
 use cachewright_servers::names::{BIND, PORT, REPLICAOF, SLAVEOF, UNIXSOCKET};
 
 /// The fewest files that count as one configuration split by topic. Two short files of different servers can have no

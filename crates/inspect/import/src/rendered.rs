@@ -1,11 +1,9 @@
 //! The configuration that a compiled spec gives each imported server.
 
-use cachewright_model::Server;
 use std::collections::BTreeMap;
 
-use cachewright_model::{AnyNode, Derivation, Model, Origin, ServerConfig, SettingKey};
-use cachewright_scan::existing::ImportedSecrets;
-use cachewright_scan::existing::LineKey;
+use cachewright_model::{AnyNode, Derivation, Model, Origin, Server, ServerConfig, SettingKey};
+use cachewright_scan::existing::{ImportedSecrets, LineKey};
 
 use crate::to_spec::SpecDraft;
 

@@ -12,7 +12,7 @@ use cachewright_servers::names::{
 };
 use cachewright_servers::text::code_lines;
 
-use super::format::{extension, file_name, first_word, head_lines, mentions_server};
+use crate::glance::{extension, file_name, first_word, head_lines, mentions_server};
 
 /// The variables of `/etc/sysconfig/memcached`, the only environment file that is known to hold no secrets.
 const SYSCONFIG_VARIABLES: [&str; 5] = ["PORT", "USER", "MAXCONN", "CACHESIZE", "OPTIONS"];

@@ -11,7 +11,7 @@ use cachewright_model::spec::FileReader;
 use cachewright_servers::text::code_lines;
 
 use crate::config_kind::is_server_config;
-use crate::format::{extension, file_name, first_word, yaml_key};
+use crate::glance::{extension, file_name, first_word, yaml_key};
 use crate::{FileKind, InputFormat, ReadError, RepositoryFiles};
 
 /// Common first words of script lines. They identify a script that has neither a shebang nor an extension.

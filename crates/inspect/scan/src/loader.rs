@@ -1,4 +1,4 @@
-//! The [`Loader`], through which every reader loads files, and the [`Stack`] of servers that the readers produce.
+//! The [`Loader`], through which every reader loads files.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,43 +8,13 @@ use cachewright_diagnostic::{
     Diagnostic, Diagnostics, MappedText, Provenance, Sources, Span, Syntax, builtin,
 };
 use cachewright_model::ExistingCache;
-use cachewright_model::peers::Address;
 pub(crate) use cachewright_model::spec::normalize;
 use cachewright_model::spec::{FileReader, MemoryFiles};
 pub(crate) use cachewright_platforms::InputFile;
 
-use super::conceal::{passwords, release_public_text};
+use super::conceal::passwords;
 use super::process::ClientChanges;
 use super::unsupported::names_server;
-use super::{ExistingServer, InputFormat, readers};
-
-/// Servers whose files belong together, such as those of one Compose project.
-#[derive(Debug, Clone, Default)]
-pub struct Stack {
-    pub sources: Sources,
-    pub servers: Vec<ExistingServer>,
-    pub caches: Vec<ExistingCache>,
-    /// What the readers found wrong, such as invalid YAML.
-    pub diagnostics: Diagnostics,
-    /// Files that were left out, because they are used instead of a Compose project that was read.
-    pub alternatives: Vec<PathBuf>,
-    /// The names of the Compose services that were left out, because their profiles are not active.
-    pub inactive_services: Vec<Span>,
-    /// The servers that could not be read, because they are down, busy or out of reach.
-    pub unreachable: Vec<Address>,
-    /// Whether a reader has given up, as at one of its limits, so that any part of the files may not have been read.
-    pub is_cut_short: bool,
-}
-
-impl Stack {
-    /// Reads the first of these `(path, text)` pairs. It may refer to the others.
-    pub fn from_memory(files: &[(&str, &str)]) -> Self {
-        let memory = MemoryFiles::new(files);
-        let mut loader = Loader::new(&memory);
-        let servers = files.first().map(|(path, text)| loader.read_input(Path::new(path), text));
-        loader.finish(servers.unwrap_or_default())
-    }
-}
 
 /// The files that inputs may refer to.
 pub trait RepositoryFiles {
@@ -123,20 +93,6 @@ impl<'a> Loader<'a> {
         }
     }
 
-    /// The servers in a file of any format.
-    pub fn read_input(&mut self, path: &Path, text: &str) -> Vec<ExistingServer> {
-        let Some(format) = InputFormat::detect(path, text) else { return Vec::new() };
-        let input = self.add(path, text);
-        self.read_file_set(format, &[input])
-    }
-
-    /// The servers in files that belong together.
-    pub(crate) fn read_file_set(&mut self, format: InputFormat, inputs: &[InputFile]) -> Vec<ExistingServer> {
-        let mut servers = readers::read(format, inputs, self);
-        std::mem::take(&mut self.client_changes).apply_to(&mut servers);
-        servers
-    }
-
     /// Registers a file that the caller has read, and marks its passwords.
     pub(crate) fn add(&mut self, path: &Path, text: &str) -> InputFile {
         let path = normalize(path);
@@ -189,18 +145,6 @@ impl<'a> Loader<'a> {
 
     pub(crate) fn has_caches(&self) -> bool {
         !self.caches.is_empty()
-    }
-
-    pub fn finish(mut self, mut servers: Vec<ExistingServer>) -> Stack {
-        release_public_text(&mut servers, &mut self.sources, self.has_confidential_input);
-        Stack {
-            sources: self.sources,
-            servers,
-            caches: self.caches,
-            diagnostics: self.diagnostics,
-            is_cut_short: self.is_cut_short,
-            ..Stack::default()
-        }
     }
 }
 

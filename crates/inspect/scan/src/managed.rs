@@ -9,7 +9,7 @@ use cachewright_platforms::{CacheFiles, InputFile, Reading, UNREAD_TERRAFORM_HEL
 use cachewright_servers::catalog::api::ApiError;
 
 use crate::conceal::passwords;
-use crate::format::extension;
+use crate::glance::extension;
 use crate::{Loader, Stack, UnsupportedFormat};
 
 fn readers() -> impl Iterator<Item = &'static dyn CacheFiles> {

@@ -2,9 +2,8 @@
 //! if no rule objects to it.
 
 use cachewright_change::{Change, ComparedValue, Subject};
-use cachewright_model::User;
 use cachewright_model::access::{Authentication, authentication, requires_client_certificate};
-use cachewright_model::{AnyNode, Model};
+use cachewright_model::{AnyNode, Model, User};
 
 use crate::NodeDiff;
 

@@ -9,17 +9,15 @@ use std::collections::BTreeMap;
 use cachewright_change::Risk;
 use cachewright_change::risks::empty_promotion;
 use cachewright_live::{Contender, Link, Role, choose_primary};
-use cachewright_model::BackupPolicy;
 use cachewright_model::peers::Address;
-use cachewright_model::{AnyNode, Deployment, Model, Shard, Slots, Topology, sentinels_dir};
+use cachewright_model::{AnyNode, BackupPolicy, Deployment, Model, Shard, Slots, Topology, sentinels_dir};
 use cachewright_servers::names::{
     MAXMEMORY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
 };
 
-use super::BackupTimer;
-use super::DataFiles;
 use super::step::{Transfer, Warning};
 use super::work::Work;
+use super::{BackupTimer, DataFiles};
 use crate::jobs::slot_moves::{DataSize, Evictable, Memory};
 
 /// A deployment or a sentinel set.

@@ -2,7 +2,6 @@
 //!
 //! The *marker* is [`StatusKey::RestoreInProgress`]. It exists from the first change of a key until all keys are copied.
 
-use cachewright_model::ServerConfig;
 use std::time::{Duration, Instant};
 
 use cachewright_apply::interrupt::{self, with_cleanup};
@@ -10,7 +9,7 @@ use cachewright_apply::{Console, Fleet, SaveKind};
 use cachewright_live::ClientError;
 use cachewright_live::contents::{Scan, ask_each, select};
 use cachewright_live::redis::RedisClient;
-use cachewright_model::StatusKey;
+use cachewright_model::{ServerConfig, StatusKey};
 use cachewright_plan::{ObservedNode, Operation, RestoreStep, Step};
 use cachewright_servers::names::MAXMEMORY;
 

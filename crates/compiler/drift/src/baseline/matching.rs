@@ -3,15 +3,11 @@
 //!
 //! Texts such as `replica of HOST PORT` are part of the file format, and must still parse if reports change their wording.
 
-use cachewright_diagnostic::Span;
-use cachewright_diagnostic::Spanned;
-use cachewright_model::User;
-use cachewright_model::users::UsersOrigin;
-
 use cachewright_change::{Change, ComparedValue, State, Subject};
-use cachewright_model::SettingKey;
+use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::peers::Address;
-use cachewright_model::users::{AclDialect, Users, compare_users};
+use cachewright_model::users::{AclDialect, Users, UsersOrigin, compare_users};
+use cachewright_model::{SettingKey, User};
 use cachewright_servers::catalog::{Engine, Target, directive, memcached, sentinel};
 use cachewright_servers::text::acl::{AclRule, read_rules};
 use cachewright_servers::value::{Value, combine_lines, option_value, sentinel_value};

@@ -12,14 +12,13 @@ mod condition;
 mod configured;
 mod peer_commands;
 
-use cachewright_model::Part;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cachewright_diagnostic::{Span, Suggestion};
 use cachewright_model::failover::{can_be_promoted, replication_groups};
 use cachewright_model::spec::Survives;
-use cachewright_model::{Fleet, HostId, Monitor, Node, Server, ServerSet, Topology};
+use cachewright_model::{Fleet, HostId, Monitor, Node, Part, Server, ServerSet, Topology};
 use cachewright_servers::names::{MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE};
 
 pub use self::answer::{Electorate, Evidence, Failover, Watch, would_fail_over};

@@ -1,8 +1,7 @@
 //! Detects an append-only file that is never rewritten, and so fills the disk.
 
 use cachewright_diagnostic::Span;
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{APPENDONLY, AUTO_AOF_REWRITE_PERCENTAGE};
 
 use crate::nodes::{describe_nodes, group_by_span};

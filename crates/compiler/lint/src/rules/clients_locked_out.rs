@@ -6,10 +6,9 @@
 
 mod urls;
 
-use crate::runtime::hosted_runtime;
 use cachewright_diagnostic::{Diagnostic, Fact, Facts, Span};
 use cachewright_model::access::{Reachability, node_reachability, refuses_other_hosts};
-use cachewright_model::peers::{Link, LinkEnd, LinkKind};
+use cachewright_model::links::{Link, LinkEnd, LinkKind};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{Fleet, Node, Origin, Server, ServerSet, Topology, is_loopback};
 use cachewright_servers::names::{
@@ -20,7 +19,7 @@ use super::ignored_variable::{may_be_lost, password_help};
 use super::peers_locked_out::refusing_peers;
 use crate::access::{has_invalid_auth_settings, password_step};
 use crate::failover::{ObstacleKind, ObstacleRule, client_losses};
-use crate::runtime::HostedServer;
+use crate::runtime::{HostedServer, hosted_runtime};
 use crate::{Context, checks, rule};
 
 rule!("clients-locked-out", group: Security, level: Warning, enabled: ByDefault, needs: Settings & ProtectedMode | Links, tag: Disruptive);

@@ -1,8 +1,7 @@
 //! Detects combinations of settings with which a server does not start.
 
 use cachewright_diagnostic::{Diagnostic, Help, Suggestion, builtin};
-use cachewright_model::Part;
-use cachewright_model::{Node, ServerSet};
+use cachewright_model::{Node, Part, ServerSet};
 use cachewright_servers::names::{
     ACLFILE, BIND, CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_ENABLED, CLUSTER_PORT, PORT, REPLICAOF,
     TLS_CLUSTER, TLS_PORT, TLS_REPLICATION, UNIXSOCKET, USER,

@@ -1,6 +1,6 @@
 //! Detects sentinels with the same `myid`, usually from copying a file that a sentinel has rewritten.
 
-use cachewright_model::peers::{Link, LinkKind};
+use cachewright_model::links::{Link, LinkKind};
 
 use crate::{Context, checks, rule};
 

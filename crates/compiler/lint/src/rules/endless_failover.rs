@@ -1,7 +1,6 @@
 //! Detects Sentinel settings with which a failover always runs into its timeout.
 
-use cachewright_diagnostic::Spanned;
-use cachewright_diagnostic::{Diagnostic, Help};
+use cachewright_diagnostic::{Diagnostic, Help, Spanned};
 use cachewright_model::{Monitor, ServerSet};
 use cachewright_servers::names::{FAILOVER_TIMEOUT, PARALLEL_SYNCS};
 

@@ -5,10 +5,10 @@
 //! - A volume that looks meant for the data is mounted at another path.
 //! - There is no such volume, although the user has turned on persistence.
 
-use cachewright_model::ServerConfig;
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Span};
+use cachewright_model::ServerConfig;
 use cachewright_model::runtime::{Mount, Runtime, Storage};
 use cachewright_servers::names::{
     ACLFILE, APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, DBFILENAME,

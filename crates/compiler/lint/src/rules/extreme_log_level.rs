@@ -1,8 +1,7 @@
 //! Detects the log levels `debug`, which floods the log, and `nothing`, which hides failures.
 
 use cachewright_diagnostic::Span;
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::LOGLEVEL;
 
 use crate::nodes::{describe_nodes, group_by_span};

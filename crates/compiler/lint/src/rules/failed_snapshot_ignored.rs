@@ -1,8 +1,7 @@
 //! Detects stores and queues that rely on snapshots, but keep accepting writes when a snapshot fails.
 
 use cachewright_diagnostic::Span;
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::STOP_WRITES_ON_BGSAVE_ERROR;
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};

@@ -1,9 +1,8 @@
 //! Detects caches that, by default, reject all writes after a failed snapshot.
 
 use cachewright_diagnostic::Span;
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
 use cachewright_model::spec::Purpose;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{SAVE, STOP_WRITES_ON_BGSAVE_ERROR};
 
 use crate::nodes::{describe_nodes, group_by_span};

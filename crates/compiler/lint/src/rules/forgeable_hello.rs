@@ -1,15 +1,14 @@
 //! Detects limited users and clients of sentinels that can publish on the channel of the sentinels, and so send them to
 //! another primary.
 
-use cachewright_model::Part;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::access::{
     Authentication, HELLO_CHANNEL, Power, authentication, clients_control_sentinel, default_user, is_admin,
 };
-use cachewright_model::peers::{Link, LinkKind};
-use cachewright_model::{ServerSet, User};
+use cachewright_model::links::{Link, LinkKind};
+use cachewright_model::{Part, ServerSet, User};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, REQUIREPASS};
 use cachewright_servers::text::acl::AclRule;

@@ -1,8 +1,7 @@
 //! Detects stores and queues whose append-only file is not synced, either at all or during rewrites.
 
 use cachewright_diagnostic::{Literal, Span};
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{APPENDFSYNC, APPENDONLY, NO_APPENDFSYNC_ON_REWRITE};
 
 use crate::nodes::{describe_nodes, durable_purpose, group_by_span};

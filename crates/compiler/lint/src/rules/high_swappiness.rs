@@ -1,11 +1,10 @@
 //! Detects hosts with swap whose `vm.swappiness` lets the kernel swap out cached data.
 
-use crate::nodes::memcached_on_machine;
 use cachewright_diagnostic::{Diagnostic, quoted_list};
 use cachewright_model::HostId;
 use cachewright_servers::names::LOCK_MEMORY;
 
-use crate::nodes::{ServersByMachine, deployment_names, kernel_setting};
+use crate::nodes::{ServersByMachine, deployment_names, kernel_setting, memcached_on_machine};
 use crate::{Context, checks, rule};
 
 rule!("high-swappiness", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);

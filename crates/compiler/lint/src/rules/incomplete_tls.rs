@@ -4,15 +4,12 @@
 //! peers. A [`Link`] is a connection that one server or sentinel (its `client`) opens to another (its `server`).
 //! [`check_deployments`] checks the settings of each deployment, and the `tls` table from which a spec derives them.
 
-use cachewright_model::Deployment;
-use cachewright_model::Model;
-use cachewright_model::Part;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Span, Spanned};
-use cachewright_model::peers::{Link, LinkKind};
+use cachewright_model::links::{Link, LinkKind};
 use cachewright_model::spec::TlsSpec;
-use cachewright_model::{Monitor, ServerSet, Topology};
+use cachewright_model::{Deployment, Model, Monitor, Part, ServerSet, Topology};
 use cachewright_servers::names::{
     ANNOUNCE_PORT, PORT, REPLICA_ANNOUNCE_PORT, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE,
     TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE, TLS_PORT, TLS_REPLICATION,

@@ -1,8 +1,7 @@
 //! Detects cluster settings outside a cluster, and settings that a cluster ignores.
 
 use cachewright_diagnostic::{Help, Suggestion};
-use cachewright_model::Doubt;
-use cachewright_model::{ConfigValue, Origin, ServerSet, Setting};
+use cachewright_model::{ConfigValue, Doubt, Origin, ServerSet, Setting};
 use cachewright_servers::catalog::{DirectiveGroup, SettingOwner};
 use cachewright_servers::names::{
     CLUSTER_DATABASES, CLUSTER_ENABLED, CLUSTER_REPLICA_NO_FAILOVER, DATABASES, REPLICA_PRIORITY,

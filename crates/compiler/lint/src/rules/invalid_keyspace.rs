@@ -220,9 +220,10 @@ fn impossible_size(keyspace: &Keyspace) -> Option<(Span, &'static str)> {
 
 #[cfg(test)]
 mod tests {
+    use cachewright_compile::example::compile_example;
+
     use super::*;
     use crate::testing::{diagnose, keyspace_spec};
-    use cachewright_compile::example::compile_example;
 
     #[test]
     fn features_of_the_client_must_fit_the_key_and_the_strategy() {

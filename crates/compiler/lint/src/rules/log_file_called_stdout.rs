@@ -1,8 +1,7 @@
 //! Detects `logfile stdout`, which creates a file of that name instead of logging to standard output.
 
 use cachewright_diagnostic::Span;
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::LOGFILE;
 use cachewright_servers::value::Value;
 

@@ -1,8 +1,7 @@
 //! Detects an `hz` so low that one cycle of deleting expired keys blocks clients noticeably.
 
 use cachewright_diagnostic::Span;
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{ACTIVE_EXPIRE_EFFORT, HZ};
 
 use crate::nodes::{describe_nodes, group_by_span};

@@ -1,11 +1,10 @@
 //! Detects kernel limits on open files below what a host's servers need for their connections.
 
-use crate::nodes::memcached_on_machine;
 use cachewright_diagnostic::{Diagnostic, Span};
 use cachewright_model::{Fleet, HostId, Server, Service};
 use cachewright_servers::names::{CONN_LIMIT, MAXCLIENTS};
 
-use crate::nodes::{ServersByMachine, kernel_setting};
+use crate::nodes::{ServersByMachine, kernel_setting, memcached_on_machine};
 use crate::runtime::HostedServer;
 use crate::{Context, checks, rule};
 

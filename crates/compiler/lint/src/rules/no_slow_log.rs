@@ -1,8 +1,7 @@
 //! Detects a slow log that is disabled, keeps no entries, or records every command.
 
 use cachewright_diagnostic::{Diagnostic, Span};
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{SLOWLOG_LOG_SLOWER_THAN, SLOWLOG_MAX_LEN};
 
 use crate::nodes::{describe_nodes, group_by_span};

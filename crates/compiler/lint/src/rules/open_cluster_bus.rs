@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cachewright_diagnostic::{Diagnostic, Fact, Level};
 use cachewright_model::Server;
 use cachewright_model::access::{Authentication, authentication};
-use cachewright_model::peers::{Link, LinkKind, Route};
+use cachewright_model::links::{Link, LinkKind, Route};
 use cachewright_servers::names::{
     CLUSTER_BUS_PORT_PROTECTED_MODE, CLUSTER_PORT, PORT, TLS_CLUSTER, TLS_PORT,
 };

@@ -1,8 +1,7 @@
 //! Detects a memcached that other machines can use without a login.
 
 use cachewright_diagnostic::{Diagnostic, Span};
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 
 use crate::nodes::is_reached_by_other_machines;
 use crate::{Context, checks, rule};

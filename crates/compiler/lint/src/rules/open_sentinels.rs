@@ -5,7 +5,7 @@ use cachewright_model::access::{
     Authentication, Reachability, authentication, default_user, node_reachability, powers,
     requires_client_certificate,
 };
-use cachewright_model::peers::{LinkKind, Route};
+use cachewright_model::links::{LinkKind, Route};
 use cachewright_model::{Fleet, Node, ServerSet};
 use cachewright_servers::names::AUTH_PASS;
 

@@ -6,24 +6,20 @@
 //! - In a container of a spec, a published port does: [`check_published`].
 //! - In an existing container, a published port or the host's network does: [`check_container`].
 
-use crate::runtime::hosted_runtime;
 use cachewright_diagnostic::{Diagnostic, Level, Span};
-use cachewright_model::Host;
-use cachewright_model::NodeKind;
-use cachewright_model::Part;
 use cachewright_model::access::{
     Authentication, Reachability, authentication, default_user, is_harmless, node_reachability,
     protected_mode_applies, requires_client_certificate,
 };
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
-use cachewright_model::{ConfigValue, ListenAddress, Node, Origin, Server, ServerSet};
+use cachewright_model::{ConfigValue, Host, ListenAddress, Node, NodeKind, Origin, Part, Server, ServerSet};
 use cachewright_servers::names::{BIND, PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS, TLS_PORT};
 use cachewright_servers::value::Value;
 
 use super::ignored_variable::{ignored_password, password_help};
 use super::open_sentinels::{open_sentinels, password_of_servers};
 use crate::access::{has_invalid_auth_settings, has_written_nopass, password_step};
-use crate::runtime::HostedServer;
+use crate::runtime::{HostedServer, hosted_runtime};
 use crate::{Context, checks, rule};
 
 rule!("open-server", group: Security, level: Warning, enabled: ByDefault, needs: Settings);

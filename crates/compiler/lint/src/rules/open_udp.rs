@@ -1,12 +1,12 @@
 //! Detects a memcached UDP port that other hosts can reach, and abuse for amplification attacks.
 
-use crate::runtime::hosted_runtime;
 use cachewright_diagnostic::Level;
 use cachewright_model::ServerSet;
 use cachewright_model::access::Reachability;
 use cachewright_model::runtime::{NetworkMode, PortScope, Runtime};
 use cachewright_servers::names::UDP_PORT;
 
+use crate::runtime::hosted_runtime;
 use crate::{Context, checks, rule};
 
 rule!("open-udp", group: Memcached, level: Warning, enabled: ByDefault, needs: Settings, tag: Review);

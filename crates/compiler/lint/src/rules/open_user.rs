@@ -1,13 +1,12 @@
 //! Detects a `nopass` ACL user, other than `default`, that other hosts can log in as.
 
-use crate::access::has_unknown_tls;
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::access::{Reachability, is_harmless, node_reachability, requires_client_certificate};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{ServerSet, User};
 use cachewright_servers::text::acl::AclRule;
 
-use crate::access::{format_acl_rule, handwritten_users, has_invalid_auth_settings};
+use crate::access::{format_acl_rule, handwritten_users, has_invalid_auth_settings, has_unknown_tls};
 use crate::{Context, checks, rule};
 
 rule!("open-user", group: Security, level: Warning, enabled: ByDefault, needs: Users);

@@ -4,12 +4,10 @@
 //! same commands, keys or channels, and *cancels* it if it also changes the outcome. The file also reports a `nopass`
 //! that a password cancels, and an `on` or `off` that contradicts the spec's `enabled`.
 
-use cachewright_model::Deployment;
-use cachewright_model::Model;
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned};
-use cachewright_model::{ServerSet, User};
+use cachewright_model::{Deployment, Model, ServerSet, User};
 use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Level, Span, Spanned};
 use cachewright_model::access::{Authentication, HELLO_CHANNEL, authentication, has_unmanaged_users};
-use cachewright_model::peers::{Link, LinkKind, PeerCredentials};
+use cachewright_model::links::{Link, LinkKind, PeerCredentials};
 use cachewright_model::users::{DEFAULT_USER, Permissions};
 use cachewright_model::{Fleet, ServerSet, User};
 use cachewright_servers::catalog::{Engine, Version};

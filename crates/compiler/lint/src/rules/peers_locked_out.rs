@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Fact, Facts, Level, Rule, Span};
 use cachewright_model::access::{Authentication, authentication, default_user, refuses_other_hosts};
-use cachewright_model::peers::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
+use cachewright_model::links::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Fleet, Origin, Topology};
 use cachewright_servers::names::{MASTERAUTH, PROTECTED_MODE, REQUIREPASS};

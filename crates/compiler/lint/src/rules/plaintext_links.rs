@@ -2,11 +2,11 @@
 //!
 //! A [`Link`] is a connection that one server or sentinel (its `client`) opens to another (its `server`).
 
-use cachewright_model::ServerConfig;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::peers::{Link, LinkKind, Route};
+use cachewright_model::ServerConfig;
+use cachewright_model::links::{Link, LinkKind, Route};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{PORT, TLS_CLUSTER, TLS_PORT, TLS_REPLICATION};
 

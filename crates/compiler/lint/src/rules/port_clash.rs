@@ -4,14 +4,12 @@
 //! publish are compared separately. A [`Peer`] is an existing server, which was read from its own files and not from a
 //! spec.
 
-use cachewright_model::Doubt;
-use cachewright_model::Setting;
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Level, Span, builtin, quoted_list};
 use cachewright_model::peers::{Network, Peer};
 use cachewright_model::runtime::{PortScope, PublishedPort};
-use cachewright_model::{Fleet, HostId, Node, ServerSet};
+use cachewright_model::{Doubt, Fleet, HostId, Node, ServerSet, Setting};
 use cachewright_servers::names::{CLUSTER_PORT, PORT, TLS_CLUSTER, TLS_PORT, UDP_PORT};
 use cachewright_servers::value::BUS_PORT_OFFSET;
 

@@ -1,17 +1,15 @@
 //! Detects servers on a public address: Redis and Valkey without TLS, and memcached without authentication.
 
-use crate::access::has_unknown_tls;
 use cachewright_diagnostic::{Diagnostic, Level, Span, Spanned};
-use cachewright_model::Part;
 use cachewright_model::access::{
     Authentication, Reachability, address_reachability, authentication, default_user, is_harmless,
     node_reachability, protected_mode_applies,
 };
-use cachewright_model::{ConfigValue, Fleet, Node, ServerSet};
+use cachewright_model::{ConfigValue, Fleet, Node, Part, ServerSet};
 use cachewright_servers::names::{BIND, LISTEN, PORT};
 use cachewright_servers::value::Value;
 
-use crate::access::has_invalid_auth_settings;
+use crate::access::{has_invalid_auth_settings, has_unknown_tls};
 use crate::{Context, checks, rule};
 
 rule!("public-plaintext", group: Security, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged);

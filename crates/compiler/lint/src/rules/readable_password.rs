@@ -6,8 +6,8 @@
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::access::{Power, is_admin};
 use cachewright_model::spec::SecretRef;
-use cachewright_model::users::{DEFAULT_USER, evaluate_rules, replication_rules};
-use cachewright_model::{Origin, ServerSet, Setting, Topology, User};
+use cachewright_model::users::{DEFAULT_USER, evaluate_rules};
+use cachewright_model::{Origin, ServerSet, Setting, Topology, User, replication_rules};
 use cachewright_servers::names::{MASTERAUTH, PRIMARYAUTH, REQUIREPASS};
 
 use crate::access::has_invalid_users;

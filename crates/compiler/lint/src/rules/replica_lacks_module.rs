@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::quoted_list;
-use cachewright_model::peers::LinkEnd;
+use cachewright_model::links::LinkEnd;
 use cachewright_servers::names::LOADMODULE;
 
 use crate::{Context, checks, rule};

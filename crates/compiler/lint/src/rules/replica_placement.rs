@@ -1,10 +1,9 @@
 //! Detects a replica on the same machine as its primary.
 
 use cachewright_diagnostic::{Diagnostic, Fact, Level, builtin, quoted_list};
-use cachewright_model::Part;
 use cachewright_model::failover::replication_groups;
 use cachewright_model::spec::Survives;
-use cachewright_model::{Fleet, Node, ServerSet};
+use cachewright_model::{Fleet, Node, Part, ServerSet};
 
 use crate::{Context, checks, rule};
 

@@ -4,12 +4,11 @@
 //! through all links, and collects for each server which renamed commands are needed, and by what. It then reports the
 //! most serious effect. The scripts are start.sh and bootstrap.sh, which cachewright renders for a spec.
 
-use cachewright_model::ServerConfig;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Fact, Level, Span, quoted_list};
-use cachewright_model::Monitor;
-use cachewright_model::peers::{Link, LinkEnd, LinkKind};
+use cachewright_model::links::{Link, LinkEnd, LinkKind};
+use cachewright_model::{Monitor, ServerConfig};
 use cachewright_servers::names::RENAME_COMMAND;
 use cachewright_servers::value::Value;
 

@@ -7,7 +7,8 @@
 //! has no such link. It is compared with the sentinels whose names only differ in a number.
 
 use cachewright_diagnostic::{Diagnostic, Spanned};
-use cachewright_model::peers::{Address, Link, LinkKind, Peer, Peers};
+use cachewright_model::links::{Link, LinkKind};
+use cachewright_model::peers::{Address, Peer, Peers};
 
 use crate::{Context, checks, rule};
 

@@ -4,13 +4,12 @@
 //! covers the servers of a spec, which cachewright starts, and existing servers that were read from their own files
 //! (`model.peers.declares(node)`).
 
-use cachewright_model::spec::DeploymentSpec;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Fact, Level, Owner, Span, quoted_list};
-use cachewright_model::spec::normalize;
+use cachewright_model::spec::{DeploymentSpec, normalize};
 use cachewright_model::{ConfigValue, Fleet, Node, ServerSet};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{

@@ -1,11 +1,10 @@
 //! Detects a `net.core.somaxconn` below the listen backlog that a server requests.
 
-use crate::nodes::memcached_on_machine;
 use cachewright_diagnostic::{Diagnostic, Span};
 use cachewright_model::{Fleet, HostId, Server};
 use cachewright_servers::names::{LISTEN_BACKLOG, TCP_BACKLOG};
 
-use crate::nodes::{ServersByMachine, kernel_setting};
+use crate::nodes::{ServersByMachine, kernel_setting, memcached_on_machine};
 use crate::{Context, checks, rule};
 
 rule!("short-accept-queue", group: Operations, level: Warning, enabled: ByDefault, needs: Hosts);

@@ -2,8 +2,7 @@
 //! sync.
 
 use cachewright_diagnostic::{Diagnostic, Span, Spanned};
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{REPL_BACKLOG_SIZE, REPL_BACKLOG_TTL, REPL_TIMEOUT};
 use cachewright_servers::value::format_size;
 

@@ -1,7 +1,6 @@
 //! Detects failure timeouts so short that a busy but healthy server triggers a failover.
 
-use cachewright_diagnostic::Spanned;
-use cachewright_diagnostic::{Diagnostic, Help, Span, Suggestion};
+use cachewright_diagnostic::{Diagnostic, Help, Span, Spanned, Suggestion};
 use cachewright_model::Monitor;
 use cachewright_servers::names::{CLUSTER_NODE_TIMEOUT, DOWN_AFTER_MILLISECONDS};
 

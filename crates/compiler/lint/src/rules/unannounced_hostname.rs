@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use cachewright_diagnostic::{Diagnostic, Level, quoted_list};
-use cachewright_model::peers::{Link, LinkEnd, LinkKind, is_host};
+use cachewright_model::links::{Link, LinkEnd, LinkKind};
+use cachewright_model::peers::is_host;
 use cachewright_model::{ConfigValue, Node, Origin, ServerSet};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{

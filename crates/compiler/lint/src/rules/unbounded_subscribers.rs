@@ -1,8 +1,7 @@
 //! Detects unlimited Pub/Sub output buffers, with which one slow subscriber can exhaust the server's memory.
 
 use cachewright_diagnostic::Span;
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{CLIENT_OUTPUT_BUFFER_LIMIT, MAXMEMORY, MAXMEMORY_CLIENTS};
 use cachewright_servers::value::Value;
 

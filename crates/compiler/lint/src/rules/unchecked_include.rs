@@ -1,8 +1,7 @@
 //! Detects `include`, whose settings cachewright cannot check.
 
 use cachewright_diagnostic::Span;
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::INCLUDE;
 
 use super::relative_path::first_relative_path;

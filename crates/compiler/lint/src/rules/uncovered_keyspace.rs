@@ -1,7 +1,7 @@
 //! Detects a user whose explicit ACL rules lack keys or commands that its keyspaces need.
 
-use cachewright_model::users::{Permissions, RequiredPermissions};
-use cachewright_model::{Application, Deployment, Grant, Model};
+use cachewright_model::users::Permissions;
+use cachewright_model::{Application, Deployment, Grant, Model, RequiredPermissions};
 use cachewright_servers::catalog::Version;
 
 use crate::{Context, checks, rule};

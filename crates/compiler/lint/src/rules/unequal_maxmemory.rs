@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Help, Span, Suggestion};
 use cachewright_model::failover::can_be_primary;
-use cachewright_model::peers::{Link, LinkKind};
+use cachewright_model::links::{Link, LinkKind};
 use cachewright_model::sizing::footprint::shards;
 use cachewright_model::{Node, ServerSet, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, MAXMEMORY, REPLICA_PRIORITY};

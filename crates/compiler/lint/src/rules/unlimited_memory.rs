@@ -1,6 +1,5 @@
 //! Detects a cache, a queue, an eviction policy or a container limit without `maxmemory`.
 
-use crate::runtime::hosted_runtime;
 use cachewright_diagnostic::{Diagnostic, quoted_list};
 use cachewright_model::spec::Purpose;
 use cachewright_model::{Origin, Server, ServerSet};
@@ -8,7 +7,7 @@ use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 use cachewright_servers::value::format_size_rounded;
 
 use crate::nodes::matching_nodes;
-use crate::runtime::HostedServer;
+use crate::runtime::{HostedServer, hosted_runtime};
 use crate::{Context, checks, rule};
 
 rule!("unlimited-memory", group: Memory, level: Warning, enabled: ByDefault, needs: Settings & SelfManaged | Runtime);

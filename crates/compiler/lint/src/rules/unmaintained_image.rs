@@ -1,12 +1,11 @@
 //! Detects an image that its makers no longer update.
 
-use crate::runtime::HostedServer;
 use cachewright_diagnostic::{Diagnostic, Spanned};
-use cachewright_model::Model;
-use cachewright_model::ServerSet;
+use cachewright_model::{Model, ServerSet};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::image::{ImageReference, Retirement};
 
+use crate::runtime::HostedServer;
 use crate::{Context, checks, rule};
 
 rule!("unmaintained-image", group: Security, level: Warning, enabled: ByDefault, needs: Spec | Runtime, tag: Production);

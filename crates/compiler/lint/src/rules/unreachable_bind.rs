@@ -4,15 +4,15 @@
 //! `server`. Its [`Route`] says how far it goes, ordered from near to far, so `route <= SameMachine` means that it is
 //! not known to leave the machine or container.
 
-use cachewright_model::ServerConfig;
 use std::collections::{BTreeSet, HashSet};
 use std::mem::discriminant;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Fact, Level, Span};
-use cachewright_model::peers::{Link, LinkEnd, LinkKind, Peer, Route, same_host};
-use cachewright_model::{BIND_SOURCE_ADDR_SINCE, Origin, Server};
+use cachewright_model::links::{Link, LinkEnd, LinkKind, Route};
+use cachewright_model::peers::{Peer, same_host};
+use cachewright_model::{BIND_SOURCE_ADDR_SINCE, Origin, Server, ServerConfig};
 use cachewright_servers::names::{
     ANNOUNCE_IP, ANNOUNCE_PORT, BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET,
 };

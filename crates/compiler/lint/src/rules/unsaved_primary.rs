@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Fact, Span};
-use cachewright_model::peers::{Link, LinkKind};
+use cachewright_model::links::{Link, LinkKind};
 use cachewright_model::runtime::{Runtime, Storage};
 use cachewright_model::{Server, ServerSet, Topology};
 use cachewright_servers::names::{APPENDONLY, CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY, SAVE};

@@ -1,9 +1,8 @@
 //! Detects a server whose spec does not say how much memory it may use.
 
 use cachewright_diagnostic::{Diagnostic, Span};
-use cachewright_model::ServerSet;
 use cachewright_model::access::node_reachability;
-use cachewright_model::{Fleet, Server};
+use cachewright_model::{Fleet, Server, ServerSet};
 use cachewright_servers::names::{INCLUDE, MAXMEMORY};
 
 use crate::nodes::{describe_nodes, is_reached_by_other_machines, matching_nodes};

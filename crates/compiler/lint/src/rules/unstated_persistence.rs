@@ -1,7 +1,6 @@
 //! Detects plain files for a server that is no cache, whose spec does not say how it saves.
 
-use cachewright_model::Server;
-use cachewright_model::ServerSet;
+use cachewright_model::{Server, ServerSet};
 use cachewright_servers::names::{APPENDONLY, INCLUDE, MAXMEMORY_POLICY, SAVE};
 
 use crate::nodes::{describe_nodes, matching_nodes};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostic, Fact};
-use cachewright_model::peers::LinkKind;
+use cachewright_model::links::LinkKind;
 use cachewright_model::users::{AclSelector, Permissions};
 use cachewright_model::{ClientNeed, ServerSet, StatusKey, User};
 use cachewright_servers::catalog::Modules;

@@ -3,16 +3,14 @@
 //! [`check`] judges the version that an input declares. [`check_running_release`] judges the one that running servers
 //! report.
 
-use crate::runtime::hosted_runtime;
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::AnyNode;
-use cachewright_model::Model;
-use cachewright_model::ServerSet;
 use cachewright_model::runtime::Runtime;
 use cachewright_model::spec::Date;
+use cachewright_model::{AnyNode, Model, ServerSet};
 use cachewright_servers::catalog::vulnerability::{KnownVulnerabilities, known_vulnerabilities};
 use cachewright_servers::catalog::{Engine, Version};
 
+use crate::runtime::hosted_runtime;
 use crate::{Context, checks, lint_level, rule};
 
 rule!("vulnerable-version", group: Security, level: Warning, enabled: ByDefault, needs: Release | Measurements, tag: Production);

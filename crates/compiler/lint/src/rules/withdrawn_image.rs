@@ -1,12 +1,11 @@
 //! Detects an image that its registry no longer has.
 
-use crate::runtime::HostedServer;
 use cachewright_diagnostic::Spanned;
-use cachewright_model::Model;
-use cachewright_model::ServerSet;
+use cachewright_model::{Model, ServerSet};
 use cachewright_servers::catalog::image::Retirement;
 
 use super::unmaintained_image::{diagnostic, retired_images};
+use crate::runtime::HostedServer;
 use crate::{Context, checks, rule};
 
 rule!("withdrawn-image", group: Operations, level: Warning, enabled: ByDefault, needs: Spec | Runtime);

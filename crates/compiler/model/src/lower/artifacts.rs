@@ -5,11 +5,11 @@
 
 use cachewright_diagnostic::{Diagnostic, Spanned, builtin, closest_match, quoted_list};
 
-use super::Lowering;
+use super::context::Lowering;
 use super::references::MAX_LISTED_NAMES;
-use crate::artifacts::{CustomArtifact, CustomTemplates};
 use crate::spec::raw::RawValue;
 use crate::spec::{ArtifactScope, ArtifactSpec, Layers};
+use crate::{CustomArtifact, CustomTemplates};
 
 const DEFAULT_MODE: u32 = 0o644;
 

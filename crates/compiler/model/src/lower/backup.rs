@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
 
-use super::Lowering;
+use super::context::Lowering;
 use crate::spec::{BackupSpec, Repository, Seconds};
 use crate::{AccessKey, Backup, BackupPolicy};
 
@@ -28,7 +28,7 @@ pub(super) fn backup(
     let policy = BackupPolicy {
         repository: table.to.clone()?.value,
         every: table.every.map_or(Backup::DEFAULT_EVERY, |every| every.value),
-        keep: table.keep.map_or(Backup::DEFAULT_KEEP, |keep| keep.value),
+        keep: table.keep.map_or(BackupSpec::DEFAULT_KEEP, |keep| keep.value),
     };
     let both_parts = table.access_key_id.clone().zip(table.secret_access_key.clone());
     let access_key = both_parts.map(|(id, secret)| AccessKey { id: id.value, secret: secret.value });

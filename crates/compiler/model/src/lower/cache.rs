@@ -1,8 +1,6 @@
 //! Builds the model of a cache that already exists on a managed service. Its values and ACL rules go
 //! through the same parsers as those of a spec, and its nodes get the names that a spec would give them.
 
-use crate::{Doubt, Part, ServerConfig, ServerSet, SettingKey};
-
 use cachewright_diagnostic::{Diagnostics, Owner, Sources, Span, Spanned};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{APPENDFSYNC, APPENDONLY, CLUSTER_ENABLED, MAXMEMORY, REQUIREPASS, SAVE};
@@ -12,15 +10,16 @@ use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig};
 use super::resolve::resolve;
 use super::setting::{RawSetting, parse_value};
 use super::target::lower_build;
-use super::{hosts, managed, redis};
+use super::{hosts, managed};
+use crate::lower::users::{UserInputs, users};
 use crate::placement::MAX_SHARDS;
 use crate::placement::slots::even_slots;
 use crate::server::NO_ADDRESS_SUFFIX;
 use crate::spec::{DeclaredModule, DeploymentSpec, HostSpec, Port, Replicas, TlsSpec, TopologyKind};
-use crate::users::{UserInputs, users};
 use crate::{
-    ConfigValue, Deployment, Derivation, ExistingCache, Host, HostId, Model, Node, NodeId, NodeKind, Origin,
-    ParameterFamily, Persistence, Property, Setting, Settings, Shard, ShardId, Topology, WrittenParameter,
+    ConfigValue, Deployment, Derivation, Doubt, ExistingCache, Host, HostId, Model, Node, NodeId, NodeKind,
+    Origin, ParameterFamily, Part, Persistence, Property, ServerConfig, ServerSet, Setting, SettingKey,
+    Settings, Shard, ShardId, Topology, WrittenParameter,
 };
 
 /// Returns a model with one deployment. The caller sets its [`Model::knowledge`].
@@ -33,7 +32,7 @@ pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut D
     let target = Target::new(version.engine, version.catalog_version(), lower_build(None));
     let mut model = Model::new(name.value.clone(), name.span.shrink_to_start());
     let declared = declaration(cache);
-    let tls = declared.topology.and_then(|topology| redis::tls(&declared, topology, &target));
+    let tls = declared.topology.and_then(|topology| super::tls::tls(&declared, topology, &target));
     let servers = ServerSet { tls, ..ServerSet::new(NodeKind::Server, name.clone(), target, version.span) };
     let mut deployment = Deployment::new(servers, declared);
     add_nodes(cache, &mut deployment, &mut model.hosts);
@@ -70,7 +69,7 @@ pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut D
         platform: cache.platform,
         in_cluster: deployment.in_cluster(),
         is_watched: false,
-        has_aof: redis::has_aof(&config.settings),
+        has_aof: super::derived::has_aof(&config.settings),
         target: &target,
         dialect: super::set::acl_dialect(&target, &config.settings),
         requirepass: cache.password.as_ref(),
@@ -152,7 +151,7 @@ fn add_shard(
     nodes: &mut Vec<Node>,
     hosts: &mut Vec<Host>,
 ) -> usize {
-    let port = cache.port.map_or(redis::DEFAULT_PORT, |port| port.value);
+    let port = cache.port.map_or(super::nodes::DEFAULT_PORT, |port| port.value);
     let primary = nodes.len();
     for index in 0..=cache.replicas.value {
         let name = format!("{prefix}-{index}");

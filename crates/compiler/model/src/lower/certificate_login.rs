@@ -5,7 +5,7 @@ use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::TLS_AUTH_CLIENTS_USER;
 
-use super::Lowering;
+use super::context::Lowering;
 use crate::Tls;
 use crate::spec::{AuthClients, DeploymentSpec};
 use crate::users::DEFAULT_USER;
@@ -89,7 +89,7 @@ mod tests {
     fn no_link_to_a_server_has_a_password() {
         assert_eq!(rule_names(SPEC), [""; 0]);
         let model = lower_spec(SPEC, &[]).model.unwrap();
-        let users: Vec<_> = model.fleet().links().iter().map(crate::peers::Link::certificate_user).collect();
+        let users: Vec<_> = model.fleet().links().iter().map(crate::links::Link::certificate_user).collect();
         assert!(
             users.contains(&Some("replica")) && users.contains(&Some("sentinel")) && !users.contains(&None)
         );

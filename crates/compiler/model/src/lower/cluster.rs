@@ -6,13 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
 
-use super::Lowering;
-use super::nodes::{BareNode, repeated_entry, report_no_hosts};
-use super::redis::{DEFAULT_PORT, NodeLayout, require_key};
-use crate::placement;
+use super::context::Lowering;
+use super::nodes::{BareNode, DEFAULT_PORT, NodeLayout, repeated_entry, report_no_hosts, require_key};
 use crate::placement::{Placement, PlacementHost, PlacementProblem, PlacementRequest};
 use crate::spec::{DeploymentSpec, HostEntry, Replicas, Survives, TopologyKind};
-use crate::{HostId, NodeId, Shard, ShardId, Topology};
+use crate::{HostId, NodeId, Shard, ShardId, Topology, placement};
 
 /// Places the nodes of a cluster on its hosts. Returns `None` if a mistake in the spec prevents that.
 pub(super) fn place(

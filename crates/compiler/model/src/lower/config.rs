@@ -12,9 +12,8 @@ use cachewright_servers::names::REQUIREPASS;
 
 use super::resolve::{self, ResolvedName};
 use super::setting::{self, ParsedEntry, RawSetting};
-use crate::origin::Origin;
 use crate::spec::{ConfigEntry, ConfigTable, SecretRef};
-use crate::{Doubt, Doubts, Setting, SettingKey, Settings};
+use crate::{Doubt, Doubts, Origin, Setting, SettingKey, Settings};
 
 /// Which `config` table a setting comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -13,17 +13,7 @@ use super::unreadable::raw_record;
 use crate::spec::{
     DeploymentSpec, HostEntry, HostSpec, LOCALHOST, Layers, Name, Platform, Spec, TopologyKind, sanitize_name,
 };
-use crate::{Model, is_loopback};
-
-/// What a default assumes about where servers run. Each has the name of a deployment or host.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Assumption {
-    /// The deployment runs on this machine.
-    Loopback(String),
-    Standalone(String),
-    /// The name of the host is its address.
-    Address(String),
-}
+use crate::{Assumption, Model, is_loopback};
 
 impl Model {
     /// Whether this spec states something that `base`, one of its layers, only assumes.

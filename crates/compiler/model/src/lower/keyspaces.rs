@@ -6,10 +6,10 @@
 
 use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match};
 
-use super::Lowering;
+use super::context::Lowering;
 use super::unreadable::raw_record;
-use crate::keyspace::{Keyspace, Tag, identifier};
 use crate::spec::{DataType, KeyPart, KeyTemplate, KeyspaceSpec, ParameterType, Spec, Strategy};
+use crate::{Keyspace, Tag, identifier};
 
 /// The keyspaces without errors.
 pub(super) fn keyspaces(lowering: &mut Lowering<'_>) -> Vec<Keyspace> {

@@ -7,27 +7,26 @@
 //! directive under the same name, sometimes one that only the service has. A *property* is a choice outside the
 //! parameters, such as the node type or the persistence mode. [`lower`] is the entry point.
 
-use crate::{SettingKey, Settings};
-use cachewright_servers::catalog::directives;
-
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, closest_match, quoted_list};
 use cachewright_servers::catalog::managed::{
     ManagedService, NodeType, Parameter, ParameterChange, ServiceVersion,
 };
-use cachewright_servers::catalog::{Directive, Engine, VersionRange};
+use cachewright_servers::catalog::{Directive, Engine, VersionRange, directives};
 use cachewright_servers::names::{
     APPENDFSYNC, APPENDONLY, CLIENT_OUTPUT_BUFFER_LIMIT, MAXCLIENTS, MAXMEMORY, MAXMEMORY_POLICY,
     REQUIREPASS, SAVE,
 };
 use cachewright_servers::value::{Defaults, Value, format_size_rounded};
 
-use crate::managed::{
-    Managed, ParameterFamily, Persistence, Property, WrittenParameter, implied_value, is_database_property,
-    output_limit, parameter_directive, parse_parameter, print_parameter,
+use crate::declared::managed::{
+    implied_value, is_database_property, output_limit, parameter_directive, parse_parameter, print_parameter,
 };
 use crate::spec::Survives;
 use crate::spec::raw::RawValue;
-use crate::{ConfigValue, Deployment, Derivation, Origin, ServerConfig, Setting};
+use crate::{
+    ConfigValue, Deployment, Derivation, Managed, Origin, ParameterFamily, Persistence, Property,
+    ServerConfig, Setting, SettingKey, Settings, WrittenParameter,
+};
 
 /// The name in messages for the output buffer limits of replicas, for which no service has a parameter.
 const REPLICA_OUTPUT_LIMITS: &str = "client-output-buffer-limit replica";

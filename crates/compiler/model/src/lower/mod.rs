@@ -10,12 +10,14 @@ mod cache;
 mod certificate_login;
 mod cluster;
 mod config;
+mod context;
 mod defaults;
 mod derived;
 mod directive;
 mod facts;
 mod hosts;
 mod keyspaces;
+mod logins;
 mod managed;
 mod memcached;
 mod memcached_option;
@@ -38,25 +40,25 @@ pub mod setting_parser;
 mod size;
 mod spec_keys;
 mod target;
+mod tls;
 mod unreadable;
 mod user_line;
+mod users;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Spanned, Tag, builtin, closest_match};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, Tag, builtin};
 
 pub use self::cache::lower_cache;
-pub use self::defaults::Assumption;
+use self::context::Lowering;
 use self::derived::DerivedCache;
 use self::facts::LearnedCatalogs;
 pub use self::managed::{node_type, service_version};
 use self::profiles::ProfileCache;
 use self::references::{ReferenceKind, References};
 pub(super) use self::resolve::{last_known_version, unverified_name};
-use self::unreadable::{has_unreadable_references, raw_record};
-use super::keyspace::Keyspace;
-use crate::spec;
-use crate::spec::raw::RawTable;
-use crate::spec::{HostEntry, Layers, Spec};
-use crate::{Host, HostId, Model, sentinels_dir};
+use self::unreadable::has_unreadable_references;
+pub use self::users::{RequiredPermissions, RuleContext, keep_valid, replication_rules, sentinel_rules};
+use crate::spec::{Layers, Spec};
+use crate::{Model, sentinels_dir, spec};
 
 /// Decodes merged layers, applies `change` to the result, and lowers it. `None` if there is no spec to lower.
 ///
@@ -153,56 +155,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
     }
 }
 
-/// The state shared by all lowering functions.
-struct Lowering<'a> {
-    spec: &'a Spec,
-    sources: &'a Sources,
-    diagnostics: &'a mut Diagnostics,
-    /// Parts of the spec could not be parsed, so an entry that looks missing may not be.
-    has_unreadable_layer: bool,
-    /// The merged layers before decoding, which still have the invalid and misspelled keys.
-    root: &'a RawTable,
-    facts: LearnedCatalogs,
-    /// The hosts that have an address, sorted by name.
-    hosts: Vec<Host>,
-    /// The keyspaces without errors.
-    keyspaces: Vec<Keyspace>,
-    references: References,
-    profile_cache: ProfileCache<'a>,
-    derived_cache: DerivedCache,
-    /// A list of references could not be read, so a declaration that looks unused may not be.
-    unreadable_references: bool,
-}
-
 impl Lowering<'_> {
-    /// Looks up a host and records the reference. Undefined hosts are reported at the end.
-    fn resolve_host(&mut self, entry: &Spanned<String>) -> Option<HostId> {
-        let name = &entry.as_ref().map(|text| HostEntry::parse(text).name().into_owned());
-        let index = self.hosts.binary_search_by(|host| host.name.value.cmp(&name.value)).ok();
-        // A host that `platform::expand` generated is only found by the reference that was generated with it.
-        let host = index.map(|index| &self.hosts[index]);
-        let is_generated = host.is_some_and(|host| !host.platform.has_hosts());
-        if is_generated && host.is_some_and(|host| host.name.span == name.span) {
-            return index.map(HostId);
-        }
-        self.references.record(ReferenceKind::Host, name);
-        if is_generated { None } else { index.map(HostId) }
-    }
-
-    /// Reports sentinels or a memcached deployment without `hosts`, unless that key is invalid or misspelled.
-    fn report_missing_hosts(&mut self, section: &str, name: &Spanned<String>) {
-        let Some(record) = raw_record(self.root, section, name) else { return };
-        // `closest_match` also finds misspellings of `hosts`.
-        let has_hosts_key =
-            record.entries.keys().any(|key| closest_match(key, ["hosts"].into_iter()).is_some());
-        if !self.has_unreadable_layer && !has_hosts_key {
-            self.diagnostics.push(
-                Diagnostic::new(builtin::MISSING_KEY, name.span, format!("`{}` needs `hosts`", name.value))
-                    .help(hosts::HOSTS_HELP),
-            );
-        }
-    }
-
     /// Deployment names become output directories, so they must be unique across engines and sentinel sets.
     fn report_duplicate_names(&mut self) {
         let spec = self.spec;

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match, quoted_list};
 
-use super::Lowering;
-use crate::spec::{DataDir, HostEntry, NameMap, NodeSpec, Platform, Port};
-use crate::{Host, HostId, NodeId};
+use super::context::Lowering;
+use crate::spec::{DataDir, HostEntry, NameMap, NodeSpec, Platform, Port, TopologyKind};
+use crate::{Host, HostId, NodeId, NodeKind, Topology};
 
 /// A node before its settings are known.
 #[derive(Debug, Clone)]
@@ -149,4 +149,48 @@ pub(super) fn report_undefined_nodes(
             lowering.diagnostics.push(diagnostic);
         }
     }
+}
+
+pub(super) const DEFAULT_PORT: u16 = NodeKind::Server.default_port();
+
+/// The nodes of a deployment and how they relate.
+pub(super) struct NodeLayout {
+    pub(super) bare_nodes: Vec<BareNode>,
+    pub(super) topology: Topology,
+    /// Whether every listed host is defined.
+    pub(super) all_nodes_resolved: bool,
+}
+
+/// Returns `field`, and reports it if it is missing.
+pub(super) fn require_key<'s, T>(
+    lowering: &mut Lowering<'_>,
+    field: Option<&'s Spanned<T>>,
+    key: &str,
+    name: &Spanned<String>,
+    topology: Spanned<TopologyKind>,
+) -> Option<&'s Spanned<T>> {
+    // A default topology has the span of the name.
+    let is_default_topology = topology.span == name.span;
+    // With neither a topology nor a version, the name is more likely misspelled. One error is enough for that.
+    let is_stray = is_default_topology && !lowering.may_be_written(name, "version");
+    if field.is_none() && !lowering.may_be_written(name, key) && !is_stray {
+        let title = format!("`{}` needs `{key}` with `topology = \"{}\"`", name.value, topology.value.name());
+        let mut diagnostic = Diagnostic::new(builtin::MISSING_KEY, name.span, title);
+        if !is_default_topology {
+            diagnostic = diagnostic.related(topology.span, "the topology is set here");
+        }
+        lowering.diagnostics.push(
+            diagnostic
+                .help(match key {
+                    "hosts" => super::hosts::HOSTS_HELP.to_owned(),
+                    "initial-primary" => {
+                        "add `initial-primary = \"a\"` and `replicas = [\"b\", \"c\"]`, with addresses or names from `[hosts]`".to_owned()
+                    }
+                    "shards" => "add `shards = 3`, and `replicas = 1` for a replica of each".to_owned(),
+                    _ => format!("add `{key}`"),
+                })
+                .owned_by(name),
+        );
+    }
+    field
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 
-use super::redis::replication_login;
+use super::logins::replication_login;
 use crate::placement::MAX_SHARDS;
 use crate::server::NO_ADDRESS_SUFFIX;
 use crate::spec::{
@@ -180,7 +180,7 @@ impl Expander<'_> {
     fn expand_cluster(&mut self, group: Group<'_>, record: &mut DeploymentSpec, shard_size: usize) {
         let span = record.shards.map_or(group.span, |shards| shards.span);
         let shards = record.shards.map_or(1, |shards| shards.value).clamp(1, MAX_SHARDS.into());
-        let port = record.port.unwrap_or(Spanned::new(Port(super::redis::DEFAULT_PORT), span));
+        let port = record.port.unwrap_or(Spanned::new(Port(super::nodes::DEFAULT_PORT), span));
         let mut hosts = Vec::new();
         for (index, shard) in (1..=shards).enumerate() {
             // Each shard starts in the next zone, which spreads the primaries over the zones.

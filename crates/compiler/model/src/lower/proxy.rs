@@ -2,7 +2,7 @@
 
 use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
 
-use super::Lowering;
+use super::context::Lowering;
 use crate::spec::{DeploymentSpec, TopologyKind};
 
 /// Reports each proxy of a deployment without sentinels.

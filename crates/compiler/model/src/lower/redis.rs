@@ -4,33 +4,31 @@
 //! Settings are *explicit* if the spec writes them in a profile or a `config` table, and *derived* if they follow from
 //! hosts, topology, TLS or users. Other kinds of deployments reuse the helpers for logins and profiles.
 
-use crate::{Doubt, Doubts, Part, ServerConfig, ServerSet};
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, quoted_list};
 use cachewright_servers::catalog::managed::ServiceVersion;
-use cachewright_servers::catalog::{Engine, Target, VersionRange};
-use cachewright_servers::names::APPENDONLY;
-use cachewright_servers::value::Value;
+use cachewright_servers::catalog::{Engine, VersionRange};
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
-use super::derived::{Persistence, Written};
-use super::nodes::{BareNode, bare_nodes, declared_data_dir, report_no_hosts, report_undefined_nodes};
+use super::context::{Lowering, profiles};
+use super::derived::{Persistence, Written, has_aof};
+use super::logins::{login, observer, replication_login};
+use super::nodes::{
+    BareNode, DEFAULT_PORT, NodeLayout, bare_nodes, declared_data_dir, report_no_hosts,
+    report_undefined_nodes, require_key,
+};
 use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
-use super::{
-    Lowering, backup, certificate_login, derived, managed, modules, replica_of, sentinel_example, set,
+use super::tls::{needs_tls_table, tls};
+use super::{backup, certificate_login, derived, managed, modules, replica_of, sentinel_example, set};
+use crate::lower::users::{UserInputs, users};
+use crate::spec::{DeploymentSpec, HostEntry, Platform, Replicas, TopologyKind};
+use crate::{
+    Deployment, Doubt, Doubts, Login, Monitor, Node, NodeKind, Part, ServerConfig, ServerSet, Settings, Tls,
+    Topology,
 };
-use crate::spec::{
-    ConfigTable, CredentialsSpec, DeploymentSpec, HostEntry, ObserverSpec, Platform, Replicas,
-    ReplicationSpec, TopologyKind,
-};
-use crate::users::{UserInputs, users};
-use crate::{ConfigValue, Settings};
-use crate::{Deployment, Login, Monitor, Node, NodeKind, Tls, Topology};
-
-pub(super) const DEFAULT_PORT: u16 = NodeKind::Server.default_port();
 
 /// Lowers every deployment whose engine, version and topology are known.
 pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {
@@ -237,93 +235,9 @@ fn catalog_version(
     Some((Spanned::new(offered.catalog_version(), version.span), Some(offered)))
 }
 
-/// Which connections of a deployment use TLS. `None` if none do.
-pub(super) fn tls(spec: &DeploymentSpec, topology: Spanned<TopologyKind>, target: &Target) -> Option<Tls> {
-    // Ignore the `tls` table if the build lacks TLS. That is reported elsewhere, and must not cause follow-up errors.
-    if !target.build.tls {
-        return None;
-    }
-    spec.tls.as_ref().map(|tls| Tls {
-        has_plain_port: tls.has_plain_port(),
-        replication: tls.replication.map_or(topology.value != TopologyKind::Standalone, |flag| flag.value),
-        cluster_bus: topology.value == TopologyKind::Cluster && tls.cluster_bus.is_none_or(|flag| flag.value),
-        plain_replication_span: off_span(tls.replication),
-        plain_bus_span: off_span(tls.cluster_bus),
-        span: tls.span,
-    })
-}
-
-/// The span of a switch that is `false`.
-pub(super) fn off_span(flag: Option<Spanned<bool>>) -> Option<Span> {
-    flag.filter(|flag| !flag.value).map(|flag| flag.span)
-}
-
-/// Whether TLS directives under `config` are an error, because the topology needs a `tls` table and there is none.
-/// Invalid tables and builds without TLS are reported elsewhere.
-fn needs_tls_table(
-    lowering: &Lowering<'_>,
-    name: &Spanned<String>,
-    spec: &DeploymentSpec,
-    topology: Spanned<TopologyKind>,
-    target: &Target,
-) -> bool {
-    let has_no_table = spec.tls.is_none() && !lowering.may_be_written(name, "tls");
-    has_no_table && topology.value != TopologyKind::Standalone && target.build.tls
-}
-
-pub(super) fn has_aof(settings: &Settings) -> bool {
-    settings
-        .get(APPENDONLY)
-        .is_some_and(|setting| matches!(setting.value, ConfigValue::Known(Value::Bool(true))))
-}
-
-/// The credentials that replicas authenticate with; `None` if they have no password.
-pub(super) fn replication_login(table: &Spanned<ReplicationSpec>) -> Option<Login> {
-    Some(Login { user: table.user.clone(), password: table.password.clone()? })
-}
-
-/// The credentials that sentinels authenticate with; `None` if the password is missing.
-pub(super) fn login(credentials: &Spanned<CredentialsSpec>) -> Option<Login> {
-    Some(Login { user: credentials.user.clone(), password: credentials.password.clone()? })
-}
-
 /// The credentials that the sentinels of this set log in with.
 fn sentinel_login(lowering: &Lowering<'_>, set: &str) -> Option<Login> {
     login(lowering.spec.sentinels.get(set)?.auth.as_ref()?)
-}
-
-/// The user that `cachewright drift` logs in as.
-pub(super) fn observer(credentials: &Spanned<ObserverSpec>) -> Option<Login> {
-    Some(Login { user: Some(credentials.user.clone()?), password: credentials.password.clone()? })
-}
-
-/// The `config` tables of the profiles that a deployment names.
-pub(super) fn profiles<'a>(lowering: &mut Lowering<'a>, spec: &DeploymentSpec) -> Vec<&'a ConfigTable> {
-    profile_configs(lowering, spec.profiles.as_ref().map_or(&[][..], |names| &names.value))
-}
-
-/// The `config` tables of profiles by name. Undefined profiles are reported.
-pub(super) fn profile_configs<'a>(
-    lowering: &mut Lowering<'a>,
-    names: &[Spanned<String>],
-) -> Vec<&'a ConfigTable> {
-    let mut configs = Vec::new();
-    let spec = lowering.spec;
-    for name in names {
-        lowering.references.record(ReferenceKind::Profile, name);
-        if let Some(config) = spec.profiles.get(name).and_then(|profile| profile.config.as_ref()) {
-            configs.push(&config.value);
-        }
-    }
-    configs
-}
-
-/// The nodes of a deployment and how they relate.
-pub(super) struct NodeLayout {
-    pub(super) bare_nodes: Vec<BareNode>,
-    pub(super) topology: Topology,
-    /// Whether every listed host is defined.
-    pub(super) all_nodes_resolved: bool,
 }
 
 /// Creates the nodes that the topology asks for. Returns `None` if a mistake in the spec prevents that.
@@ -382,40 +296,6 @@ fn place(
         _ => return None,
     };
     Some(NodeLayout { bare_nodes, topology, all_nodes_resolved })
-}
-
-/// Returns `field`, and reports it if it is missing.
-pub(super) fn require_key<'s, T>(
-    lowering: &mut Lowering<'_>,
-    field: Option<&'s Spanned<T>>,
-    key: &str,
-    name: &Spanned<String>,
-    topology: Spanned<TopologyKind>,
-) -> Option<&'s Spanned<T>> {
-    // A default topology has the span of the name.
-    let is_default_topology = topology.span == name.span;
-    // With neither a topology nor a version, the name is more likely misspelled. One error is enough for that.
-    let is_stray = is_default_topology && !lowering.may_be_written(name, "version");
-    if field.is_none() && !lowering.may_be_written(name, key) && !is_stray {
-        let title = format!("`{}` needs `{key}` with `topology = \"{}\"`", name.value, topology.value.name());
-        let mut diagnostic = Diagnostic::new(builtin::MISSING_KEY, name.span, title);
-        if !is_default_topology {
-            diagnostic = diagnostic.related(topology.span, "the topology is set here");
-        }
-        lowering.diagnostics.push(
-            diagnostic
-                .help(match key {
-                    "hosts" => super::hosts::HOSTS_HELP.to_owned(),
-                    "initial-primary" => {
-                        "add `initial-primary = \"a\"` and `replicas = [\"b\", \"c\"]`, with addresses or names from `[hosts]`".to_owned()
-                    }
-                    "shards" => "add `shards = 3`, and `replicas = 1` for a replica of each".to_owned(),
-                    _ => format!("add `{key}`"),
-                })
-                .owned_by(name),
-        );
-    }
-    field
 }
 
 /// Reports keys that do not apply to this topology.

@@ -9,7 +9,7 @@ use cachewright_diagnostic::{
 use strum::IntoEnumIterator as _;
 
 use super::defaults::intended_host;
-use super::{Lowering, sentinel_example};
+use super::sentinel_example;
 use crate::spec::{DeploymentSpec, HostEntry, Spec, is_name, literal_secret_error, literal_secrets};
 
 /// Longer lists of alternatives would make the message hard to read.
@@ -119,32 +119,6 @@ impl References {
                     .push(Diagnostic::new(kind.unused_rule(), span, title).help("use it or remove it"));
             }
         }
-    }
-}
-
-impl Lowering<'_> {
-    /// Whether a deployment is declared. Reports it if not.
-    pub(super) fn check_deployment_declared(&mut self, name: &Spanned<String>) -> bool {
-        let spec = self.spec;
-        let mut known: Vec<&str> =
-            spec.redis.names().chain(spec.valkey.names()).chain(spec.memcached.names()).collect();
-        known.sort_unstable();
-        let is_known = known.contains(&name.as_str());
-        if !is_known && !self.has_unreadable_layer {
-            let title = format!("`{}` is not a declared deployment", name.escape_debug());
-            let help = match closest_match(name, known.iter().copied()) {
-                _ if spec.sentinels.declares(name) => {
-                    "it is a set of sentinels: an artifact selects sentinels with `engines = [\"sentinel\"]`"
-                        .to_owned()
-                }
-                Some(similar) => format!("did you mean `{similar}`?"),
-                None if known.is_empty() => "the spec has no deployment".to_owned(),
-                None => format!("the deployments are {}", quoted_list(&known)),
-            };
-            self.diagnostics
-                .push(Diagnostic::new(builtin::UNDEFINED_DEPLOYMENT, name.span, title).help(help));
-        }
-        is_known
     }
 }
 

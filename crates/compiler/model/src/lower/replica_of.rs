@@ -5,8 +5,8 @@
 use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
 use cachewright_servers::catalog::{Release, minor};
 
-use super::Lowering;
-use super::redis::DEFAULT_PORT;
+use super::context::Lowering;
+use super::nodes::DEFAULT_PORT;
 use crate::peers::{Address, is_host};
 use crate::spec::{HostEntry, ReplicaOfSpec};
 use crate::{Deployment, Host, Topology};

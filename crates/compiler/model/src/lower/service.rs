@@ -3,7 +3,7 @@
 use cachewright_diagnostic::Spanned;
 use cachewright_servers::catalog::Engine;
 
-use crate::service::Service;
+use crate::Service;
 use crate::spec::{HostPath, ServiceSpec};
 
 /// The service of the deployment or sentinel set with the output directory `dir`.

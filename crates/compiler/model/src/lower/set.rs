@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, ACLFILE, REQUIREPASS, USER};
 
 use super::nodes::BareNode;
 use crate::users::{AclDialect, Users};
 use crate::{Deployment, Doubts, Node, ServerConfig, Settings};
-use cachewright_servers::catalog::Target;
 
 /// A node with the settings that it does not share. `base` is the empty configuration of its kind and version.
 pub(super) fn new_node(bare: &BareNode, base: &ServerConfig, mut own: Settings) -> Node {

@@ -6,14 +6,16 @@
 //! A *record* is a decoded table, such as a [`DeploymentSpec`]; a *raw* table is the same one before decoding. A
 //! *layer* is one of the files that are merged into the spec. If a whole layer is unreadable, any key may be in it.
 
-use crate::Part;
-use cachewright_diagnostic::{Spanned, closest_match};
 use std::collections::BTreeSet;
 
-use super::Lowering;
-use crate::spec::decode::intended_key;
+use cachewright_diagnostic::{Spanned, closest_match};
+
+use super::context::Lowering;
+use crate::Part;
 use crate::spec::raw::RawTable;
-use crate::spec::{BackupSpec, DeploymentSpec, ReplicationSpec, SentinelsSpec, Spec, TopologyKind, UserSpec};
+use crate::spec::{
+    BackupSpec, DeploymentSpec, ReplicationSpec, SentinelsSpec, Spec, TopologyKind, UserSpec, intended_key,
+};
 
 /// The untyped table `[section.name]`, such as `[sentinels.main]`.
 pub(super) fn raw_record<'t>(root: &'t RawTable, section: &str, name: &str) -> Option<&'t RawTable> {

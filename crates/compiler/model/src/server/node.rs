@@ -1,15 +1,14 @@
 //! What is stored about one server of a set.
 
-use crate::Setting;
-use cachewright_servers::names::{PORT, TLS_PORT};
 use std::fmt;
 use std::sync::Arc;
 
 use cachewright_diagnostic::Span;
+use cachewright_servers::names::{PORT, TLS_PORT};
 
 use super::host::HostId;
-use crate::ServerConfig;
 use crate::runtime::Runtime;
+use crate::{ServerConfig, Setting};
 
 /// The name of a node and of its output directory: the host's name, or `HOST-PORT` in clusters and if a deployment
 /// has several nodes on one host. Unrelated edits to the spec do not change it.

@@ -1,8 +1,5 @@
 //! [`ServerSet`]: servers that belong together, from any kind of input.
 
-use super::Monitor;
-use crate::spec::SecretRef;
-use crate::users::DEFAULT_USER;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -11,9 +8,9 @@ use cachewright_diagnostic::{Owner, Span, Spanned};
 use cachewright_servers::catalog::{Directive, Target, directive};
 use cachewright_servers::names::{MAXMEMORY, MAXMEMORY_POLICY};
 
-use super::{Node, NodeKind, Server, Tls, Topology};
-use crate::spec::{HostPort, Platform, Purpose, Survives};
-use crate::users::User;
+use super::{Monitor, Node, NodeKind, Server, Tls, Topology};
+use crate::spec::{HostPort, Platform, Purpose, SecretRef, Survives};
+use crate::users::{DEFAULT_USER, User};
 use crate::{Doubts, Setting, Settings};
 
 /// Servers of one kind that belong together: a primary with its replicas, a cluster, sentinels, or independent servers with

@@ -46,7 +46,7 @@ macro_rules! record {
             )*
             $($(
                 $(#[doc = $map_doc])+
-                pub $map: $crate::spec::decode::NameMap<$item>,
+                pub $map: $crate::spec::name_map::NameMap<$item>,
             )*)?
         }
 
@@ -94,7 +94,7 @@ macro_rules! record {
             ) -> Option<Self> {
                 // `mut` is only needed if the record has a required field.
                 #[allow(unused_mut)]
-                let mut fields = $crate::spec::decode::RecordDecoder::open(node, Self::RECORD, Self::NAMES, decoder)?;
+                let mut fields = $crate::spec::record_decoder::RecordDecoder::open(node, Self::RECORD, Self::NAMES, decoder)?;
                 let record = $name {
                     $($field: fields.$presence($crate::spec::declare::kebab!($field), decoder),)*
                     $($($map: fields.map($crate::spec::declare::kebab!($map), decoder),)*)?

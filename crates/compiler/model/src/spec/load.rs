@@ -9,16 +9,15 @@ use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Location, SourceId, Sources, Span, Spanned, builtin, characters, closest_match,
 };
 
-use super::decode::unknown_key;
 use super::merge::{extract_unset, merge_into};
-use super::migration;
 use super::parse::parse;
 use super::raw::{RawEntry, RawTable, RawValue};
 use super::scalars::{OneOrMany, literal_secret_error};
 use super::secrets::conceal;
 use super::shape::{DescribeSyntax, Field, Presence};
 use super::templates::TemplateDir;
-use super::{FactsSpec, Spec};
+use super::unknown_key::unknown_key;
+use super::{FactsSpec, Spec, migration};
 
 /// The key that lists the base layers; every layer may have it.
 pub const EXTENDS: Field = Field {

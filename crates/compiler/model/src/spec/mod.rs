@@ -13,10 +13,14 @@ mod memory_files;
 mod merge;
 mod migration;
 mod misplaced;
+mod name_map;
 mod names;
 pub mod parse;
+mod platform;
+mod property;
 pub mod raw;
 mod recognize;
+mod record_decoder;
 mod records;
 mod scalars;
 mod seconds;
@@ -25,12 +29,12 @@ pub mod secrets;
 pub mod shape;
 mod sizes;
 mod templates;
+mod unknown_key;
 
 use cachewright_diagnostic::{Diagnostics, SourceId, Sources};
 
 pub use self::command_line::command_line;
 pub(crate) use self::decode::{Decode, Decoder};
-pub use self::decode::{NameMap, TO_DO};
 pub(crate) use self::facts::read_facts;
 pub(crate) use self::host_entry::{HostEntry, LOCALHOST};
 pub(crate) use self::host_paths::{DataDir, HostPath};
@@ -39,8 +43,11 @@ pub use self::key_template::{KeyPart, KeyTemplate, KeyTemplateError};
 pub use self::load::{EXTENDS, FileReader, Layers, MAX_SPEC_BYTES, load, normalize};
 pub use self::memory_files::MemoryFiles;
 pub use self::merge::UNSET;
+pub use self::name_map::NameMap;
 pub(crate) use self::names::{Account, Name};
 pub use self::names::{NAME_PATTERN, is_env_var, is_name, is_plain_path, sanitize_name};
+pub use self::platform::{Advice, Capabilities};
+pub use self::property::Property;
 use self::raw::{RawNode, RawValue};
 pub use self::recognize::{DEFAULT_SPEC, looks_like_spec};
 pub use self::records::{
@@ -61,6 +68,8 @@ pub(crate) use self::secrets::literal_secrets;
 pub use self::sizes::Sizes;
 pub(crate) use self::templates::read_templates;
 pub use self::templates::{TemplateDir, TemplateFile};
+pub use self::unknown_key::TO_DO;
+pub(crate) use self::unknown_key::intended_key;
 
 /// Decodes merged layers. Returns `None` if the main file is unreadable or a layer has a syntax error.
 pub fn decode(layers: &Layers, diagnostics: &mut Diagnostics) -> Option<Spec> {

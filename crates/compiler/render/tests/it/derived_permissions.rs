@@ -1,7 +1,7 @@
 //! The permissions derived for replication and Sentinel are sufficient on real servers: replicas sync, a sentinel does
 //! a failover, and no server logs a rejected command.
 
-use cachewright_model::users::{replication_rules, sentinel_rules};
+use cachewright_model::{replication_rules, sentinel_rules};
 use cachewright_servers::catalog;
 use cachewright_servers::secret::Secret;
 use cachewright_servers::text::acl::{AclRule, write_acl_line};

@@ -1,13 +1,12 @@
 //! Renders every example and every starter spec for every available server: the server starts with the files, and
 //! then matches the spec.
 
-use cachewright_model::Setting;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::SocketAddrV4;
 use std::path::{Path, PathBuf};
 
-use cachewright_model::{Deployment, Model, Topology, User};
+use cachewright_model::{Deployment, Model, Setting, Topology, User};
 use cachewright_servers::catalog;
 use cachewright_servers::text::acl::{AclRule, write_rule};
 use cachewright_test_fleets::compare;

@@ -2,7 +2,6 @@
 //!
 //! A setting or user is *withheld* if it must not be copied, for example because it is invalid or may be confidential.
 
-use cachewright_model::ServerSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -14,9 +13,10 @@ use cachewright_model::runtime::PortScope;
 use cachewright_model::spec::raw::{RawNode, RawTable, RawValue};
 use cachewright_model::spec::{HostPort, Platform};
 use cachewright_model::users::compare_users;
-use cachewright_model::{ConfigValue, ServerConfig, SettingKey, User};
-use cachewright_scan::existing::{ImportedSecrets, Lowered, Restriction, read_server, restrict};
-use cachewright_scan::existing::{LineKey, ReadLines, Refusal};
+use cachewright_model::{ConfigValue, ServerConfig, ServerSet, SettingKey, User};
+use cachewright_scan::existing::{
+    ImportedSecrets, LineKey, Lowered, ReadLines, Refusal, Restriction, read_server, restrict,
+};
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{

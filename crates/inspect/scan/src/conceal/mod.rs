@@ -21,10 +21,12 @@ mod pieces;
 mod public_words;
 mod stand_ins;
 
-use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources};
+use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
 use cachewright_servers::names::USER;
+use cachewright_servers::text::acl::AclRule;
 
 pub use self::output_files::{read_edited, read_rendered};
+use self::passwords::is_password;
 use self::pieces::{Context, Piece, pieces};
 pub(crate) use self::public_words::PublicWords;
 pub(crate) use self::stand_ins::has_stand_in;
@@ -124,6 +126,25 @@ fn config_sources(server: &ExistingServer) -> Vec<SourceId> {
     let mut ids: Vec<SourceId> = server.docs.iter().map(|(id, _)| *id).collect();
     ids.extend(server.acl_file.as_ref().map(|(id, _)| *id).filter(|id| !ids.contains(id)));
     ids
+}
+
+impl ExistingServer {
+    /// The arguments and ACL rules that are a password or its hash.
+    pub(crate) fn password_spans(&self) -> Vec<Span> {
+        let mut spans = Vec::new();
+        for (source, line) in self.lines() {
+            let setting = line.setting_name();
+            let args = line.args.iter().enumerate().filter(|(index, arg)| is_password(&setting, *index, arg));
+            spans.extend(args.map(|(_, arg)| Sources::span(source, arg.span.range())));
+        }
+        if let Some((source, file)) = &self.acl_file {
+            let rules = file.users().flat_map(|(_, user)| &user.rules.rules);
+            let rules =
+                rules.filter(|rule| matches!(rule.rule, AclRule::AddPassword(_) | AclRule::AddHash(_)));
+            spans.extend(rules.map(|rule| Sources::span(*source, rule.span.range())));
+        }
+        spans
+    }
 }
 
 #[cfg(test)]

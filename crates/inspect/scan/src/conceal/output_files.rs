@@ -12,7 +12,7 @@ use super::PublicWords;
 use super::passwords::{in_any_file, in_directives};
 use super::pieces::pieces;
 use crate::ConfigKind;
-use crate::format::extension;
+use crate::glance::extension;
 
 /// Marks the secrets in a file as `render` wrote it. A spec has no passwords, but it can have hashes, URLs and the
 /// arguments of modules.

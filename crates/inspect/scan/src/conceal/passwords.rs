@@ -22,14 +22,13 @@ use cachewright_servers::names::{
     AUTH_PASS, AUTH_USER, LOADMODULE, MASTERAUTH, MASTERUSER, PRIMARYUSER, RENAME_COMMAND, REQUIREPASS,
     SENTINEL_USER, USER,
 };
-use cachewright_servers::text::acl::{AclRule, read_conf_user};
+use cachewright_servers::text::acl::read_conf_user;
 use cachewright_servers::text::conf::{Arg, ConfDirective, ConfDoc};
 use cachewright_servers::text::shell::is_name_char;
 use cachewright_servers::text::{ByteRange, code_lines};
 use regex::Regex;
 
 use super::pieces::range_in;
-use crate::ExistingServer;
 use crate::config_kind::is_directive;
 
 const QUOTES: [char; 2] = ['"', '\''];
@@ -176,25 +175,6 @@ pub(crate) fn is_password(setting: &str, index: usize, arg: &Arg) -> bool {
 /// Whether an ACL rule adds or removes a password or its hash.
 pub(super) fn is_acl_password(rule: &[u8]) -> bool {
     rule.first().is_some_and(|first| b"><#!".contains(first))
-}
-
-impl ExistingServer {
-    /// The arguments and ACL rules that are a password or its hash.
-    pub(crate) fn password_spans(&self) -> Vec<Span> {
-        let mut spans = Vec::new();
-        for (source, line) in self.lines() {
-            let setting = line.setting_name();
-            let args = line.args.iter().enumerate().filter(|(index, arg)| is_password(&setting, *index, arg));
-            spans.extend(args.map(|(_, arg)| Sources::span(source, arg.span.range())));
-        }
-        if let Some((source, file)) = &self.acl_file {
-            let rules = file.users().flat_map(|(_, user)| &user.rules.rules);
-            let rules =
-                rules.filter(|rule| matches!(rule.rule, AclRule::AddPassword(_) | AclRule::AddHash(_)));
-            spans.extend(rules.map(|rule| Sources::span(*source, rule.span.range())));
-        }
-        spans
-    }
 }
 
 /// Every argument that may be a password, even if the server rejects the line. Arguments are counted as in

@@ -8,7 +8,7 @@ use cachewright_servers::names::MAXMEMORY;
 use cachewright_servers::text::code_lines;
 
 use crate::config_kind::{has_server_name, is_distinctive_line};
-use crate::format::{extension, file_name, mentions_server};
+use crate::glance::{extension, file_name, mentions_server};
 use crate::{InputFormat, UnsupportedFormat};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

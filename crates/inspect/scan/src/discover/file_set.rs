@@ -19,7 +19,7 @@ use super::classify::has_server_settings;
 use super::{InputText, names_development, parent};
 use crate::config_kind::has_server_name;
 use crate::confined::ServerConfigReader;
-use crate::format::{extension, file_name, mentions_server};
+use crate::glance::{extension, file_name, mentions_server};
 use crate::readers::unit_label;
 use crate::{
     ExistingServer, InputFormat, Loader, RepositoryFiles, Stack, compose_projects, is_compose_override,

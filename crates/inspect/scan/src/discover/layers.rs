@@ -10,7 +10,7 @@ use cachewright_diagnostic::characters;
 use cachewright_files::ConfinedReader;
 use cachewright_model::spec::{FileReader, looks_like_spec};
 
-use crate::format::mentions_server;
+use crate::glance::mentions_server;
 
 /// The result of [`split_layers`].
 #[derive(Default)]

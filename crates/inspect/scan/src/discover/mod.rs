@@ -23,7 +23,7 @@ pub(crate) use self::file_set::{FileSet, remove_alternatives};
 pub use self::unread::{UnreadFile, UnreadReason};
 use crate::config_kind::has_server_name;
 use crate::confined::{ServerConfigReader, read_config_input};
-use crate::format::{extension, file_name};
+use crate::glance::{extension, file_name};
 use crate::input::InputError;
 use crate::{FileKind, InputFormat, RepositoryFiles, Stack, UnsupportedFormat, normalize};
 

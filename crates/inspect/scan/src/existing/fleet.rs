@@ -5,19 +5,20 @@
 //! `ModelBuilder` merges their models. A *declaration* is the file, service or workload that defines a server. It can
 //! start several *copies*, as with `replicas: 3`, and each copy becomes a node.
 
-use super::lower::Lowered;
-use cachewright_model::ServerSet;
-use cachewright_model::spec::DeploymentSpec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::peers::{Endpoint, Resolver};
-use cachewright_model::{AnyNode, Deployment, Host, HostId, Model, Node, NodeId, ServerConfig, Topology};
+use cachewright_model::spec::DeploymentSpec;
+use cachewright_model::{
+    AnyNode, Deployment, Host, HostId, Model, Node, NodeId, ServerConfig, ServerSet, Topology,
+};
 use cachewright_servers::catalog::{Release, Target};
 
 use super::config::server_config;
 use super::declared_replicas;
+use super::lower::Lowered;
 use super::release::{substitute, target_for_import};
 use super::server::ServerCheck;
 use crate::{ConfigKind, ExistingServer, Stack};

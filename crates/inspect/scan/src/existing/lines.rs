@@ -1,12 +1,11 @@
 //! Reports the lines that a server rejects and that the model does not show, such as those that a later line overrides.
 
-use cachewright_model::Doubt;
-use cachewright_model::ServerSet;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, Tag, builtin, closest_match};
 use cachewright_lint::conf::{LineError, ServerMode, validate_conf};
 use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::{Doubt, ServerSet};
 use cachewright_servers::catalog::acl::{self, DuplicateUser};
 use cachewright_servers::catalog::{Target, secret_setting_names};
 use cachewright_servers::names::{ACLFILE, MONITOR, RESOLVE_HOSTNAMES, USER};

@@ -4,15 +4,12 @@
 //! it may change: one setting, any setting (`AnySetting`), or even the lines that we did read (`AnyLine`). All unknown
 //! parts of a server are reported together, in one `partly-checked` finding.
 
-use cachewright_model::Doubt;
-use cachewright_model::Monitor;
-use cachewright_model::ServerSet;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cachewright_compile::CheckedServer;
 use cachewright_diagnostic::{Diagnostic, Help, Level, Provenance, Span, Tag, builtin};
-use cachewright_model::{Settings, Unknown, UnknownScope};
+use cachewright_model::{Doubt, Monitor, ServerSet, Settings, Unknown, UnknownScope};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::{Release, Target};
 use cachewright_servers::text::conf::{ConfDirective, ConfDoc};

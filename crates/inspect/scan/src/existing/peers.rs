@@ -3,7 +3,6 @@
 //! The *peers* of a server are the servers that it connects to, or that connect to it. A *declaration* is the file,
 //! service or workload that defines a server, and its span identifies that server here.
 
-use crate::server::LiveServerInfo;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{
@@ -18,6 +17,7 @@ use cachewright_servers::names::{
 };
 
 use super::{Copies, declared_replicas};
+use crate::server::LiveServerInfo;
 use crate::{ExistingServer, Stack};
 
 /// Rules compare servers in pairs. Identical pods count once.

@@ -1,18 +1,16 @@
 //! Checks one existing server against one release.
 
-use cachewright_diagnostic::Spanned;
-use cachewright_model::Fleet;
-use cachewright_model::Host;
-use cachewright_model::Module;
-use cachewright_model::Monitor;
-use cachewright_model::ServerSet;
-use cachewright_servers::catalog::module::canonical_name;
 use std::collections::BTreeSet;
 
 use cachewright_compile::CheckedServer;
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Level, Location, Owner, Sources, Span, Tag};
+use cachewright_diagnostic::{
+    Diagnostic, Diagnostics, Fact, Level, Location, Owner, Sources, Span, Spanned, Tag,
+};
 use cachewright_lint::{Gap, check_servers, drop_consequences, gaps};
-use cachewright_model::{Knowledge, ServerConfig, Unknown, UnknownScope};
+use cachewright_model::{
+    Fleet, Host, Knowledge, Module, Monitor, ServerConfig, ServerSet, Unknown, UnknownScope,
+};
+use cachewright_servers::catalog::module::canonical_name;
 
 use super::lower::Lowered;
 use super::release::{Certainty, ReleaseChoice, unsupported_error};

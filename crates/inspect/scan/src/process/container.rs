@@ -19,7 +19,7 @@ use cachewright_servers::names::LOADMODULE;
 use super::container_image::ContainerImage;
 use super::shell::Invocation;
 use super::{Environment, FileSystem, Process, image_script, inspect, shell};
-use crate::format::{extension, mentions_server};
+use crate::glance::{extension, mentions_server};
 use crate::server::{exits_immediately, server_binary};
 use crate::{ConfigKind, ExistingServer, FileKind, Loader};
 

@@ -1,7 +1,7 @@
 //! Follows a container or unit from its command, through entrypoints and shell scripts, to the servers that it starts.
 //! Nothing is executed: what cannot be worked out from the text becomes an [`Unknown`].
 
-mod client_changes;
+pub(super) mod client_changes;
 mod container;
 mod container_command;
 mod container_files;

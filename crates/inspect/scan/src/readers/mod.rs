@@ -9,7 +9,11 @@ mod interpolation;
 mod kubernetes;
 pub(super) mod live;
 pub(crate) mod other_keys;
+mod placeholders;
+mod quantity;
 mod systemd;
+
+use std::path::Path;
 
 pub(super) use self::systemd::unit_label;
 use super::loader::InputFile;
@@ -39,18 +43,18 @@ pub(super) fn read(
     }
 }
 
-/// Reads `1.5g`, `1GB` and `1GiB` as powers of 1024. `None` for zero and negative numbers, which mean unlimited.
-fn parse_binary_size(text: &str) -> Option<u64> {
-    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-    let unit = unit.trim_end_matches(['i', 'I', 'b', 'B']);
-    let power = ["", "k", "m", "g", "t"].iter().position(|known| known.eq_ignore_ascii_case(unit))?;
-    scale_decimal(number.trim_end(), 1 << (10 * power)).filter(|bytes| *bytes > 0)
-}
+impl Loader<'_> {
+    /// The servers in a file of any format.
+    pub fn read_input(&mut self, path: &Path, text: &str) -> Vec<ExistingServer> {
+        let Some(format) = InputFormat::detect(path, text) else { return Vec::new() };
+        let input = self.add(path, text);
+        self.read_file_set(format, &[input])
+    }
 
-/// Multiplies a number such as `1.5` exactly, and rounds up.
-fn scale_decimal(number: &str, factor: u128) -> Option<u64> {
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    // Leave out the decimal point, and divide by the matching power of ten afterwards.
-    let scaled = format!("{whole}{fraction}").parse::<u128>().ok()?.checked_mul(factor)?;
-    scaled.div_ceil(10_u128.checked_pow(fraction.len().try_into().ok()?)?).try_into().ok()
+    /// The servers in files that belong together.
+    pub(crate) fn read_file_set(&mut self, format: InputFormat, inputs: &[InputFile]) -> Vec<ExistingServer> {
+        let mut servers = read(format, inputs, self);
+        std::mem::take(&mut self.client_changes).apply_to(&mut servers);
+        servers
+    }
 }

@@ -9,7 +9,7 @@ use cachewright_servers::text::code_lines;
 
 use super::{Content, Environment};
 use crate::discover::{UnreadFile, UnreadReason};
-use crate::format::{extension, file_name};
+use crate::glance::{extension, file_name};
 use crate::loader::strays;
 use crate::unsupported::names_server;
 use crate::{InputFormat, Stack};

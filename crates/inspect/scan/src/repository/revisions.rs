@@ -15,7 +15,7 @@ use super::not_compared::{Revision, has_uncompared_edit};
 use super::outputs::{EditedOutput, edited_outputs};
 use super::{compile_specs, reads};
 use crate::discover::{Discovery, FileSet, UnreadFile, discover};
-use crate::format::file_name;
+use crate::glance::file_name;
 use crate::input::InputError;
 use crate::{InputFormat, Stack, normalize};
 

@@ -10,8 +10,7 @@ use cachewright_servers::text::argv::{
 use cachewright_servers::text::env_file::EnvFile;
 use cachewright_servers::text::memcached_conf::MemcachedConfFile;
 use cachewright_servers::text::{ByteRange, SyntaxErrorKind, Word};
-use cachewright_servers::value::TRIMS_VALUES_SINCE;
-use cachewright_servers::value::Value;
+use cachewright_servers::value::{TRIMS_VALUES_SINCE, Value};
 
 use crate::server::source_span;
 

@@ -41,6 +41,7 @@ use super::conceal::PublicWords;
 use super::loader::{InputFile, normalize};
 use super::process::{Environment, FileSystem, Process, shell};
 use super::{ConfigKind, Loader};
+use crate::process::client_changes::{ClientChanges, can_affect};
 
 /// One server process. Its spans refer to the sources of its [`Stack`](super::Stack).
 #[derive(Debug, Clone)]
@@ -370,4 +371,15 @@ impl ExistingServer {
 
 pub fn source_span(source: SourceId, span: ByteRange) -> Span {
     Span { source, start: span.start, end: span.end }
+}
+
+impl ClientChanges {
+    /// Marks what the clients change as unknown on the servers that they may reach.
+    pub(crate) fn apply_to(&self, servers: &mut [ExistingServer]) {
+        for server in servers {
+            let hosts = server.addresses.iter().cloned().map(Some).chain([None]);
+            let changes = hosts.filter_map(|host| self.0.get(&host)).flatten();
+            server.unknowns.extend(changes.filter(|change| can_affect(change, server.kind)).cloned());
+        }
+    }
 }

@@ -10,7 +10,7 @@ use cachewright_servers::text::code_lines;
 
 use super::{UnsupportedFormat, is_chart_metadata};
 use crate::config_kind::{has_server_name, is_distinctive_line};
-use crate::format::{file_name, first_word, indentation, mentions_server, yaml_key};
+use crate::glance::{file_name, first_word, indentation, mentions_server, yaml_key};
 use crate::server::server_binary;
 
 const TERRAFORM_RESOURCES: [&str; 9] = [

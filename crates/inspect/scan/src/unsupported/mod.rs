@@ -8,8 +8,8 @@ use cachewright_model::spec::secrets::mentions_secret;
 use cachewright_servers::text::{code_lines, shell};
 
 pub(crate) use self::evidence::names_server;
-use super::format::{extension, file_name, first_word, head_lines, indentation, yaml_key};
 use crate::config_kind::is_directive;
+use crate::glance::{extension, file_name, first_word, head_lines, indentation, yaml_key};
 
 /// A format that has no reader. It is displayed so that it fits after "cannot read".
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]

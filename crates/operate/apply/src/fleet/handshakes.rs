@@ -4,7 +4,7 @@ use cachewright_change::running::certificate::{
     CertificateFault, HostCertificates, LinkSide, TlsFiles, check_handshake,
 };
 use cachewright_live::{Error, TlsConfigError, Usage};
-use cachewright_model::peers::Link;
+use cachewright_model::links::Link;
 use cachewright_servers::names::TLS_AUTH_CLIENTS;
 use time::OffsetDateTime;
 

@@ -10,7 +10,7 @@ use cachewright_live::{
     Address, ConnectOptions, Credentials, Error, FleetAccess, connect_options, declared_address,
     local_address,
 };
-use cachewright_model::peers::{LinkKind, PeerCredentials};
+use cachewright_model::links::{LinkKind, PeerCredentials};
 use cachewright_model::users::{DEFAULT_USER, User};
 use cachewright_model::{Secret, SecretSource, ServerConfig};
 use cachewright_servers::names::{AUTH_FILE, MASTERAUTH, PRIMARYAUTH, REQUIREPASS};

@@ -26,7 +26,8 @@ use std::time::{Duration, SystemTime};
 
 use cachewright_live::redis::RedisClient;
 use cachewright_live::{ConnectOptions, FleetAccess, KnownSecrets, Monitored, TrustedServers};
-use cachewright_model::peers::{Endpoint, LinkEnd};
+use cachewright_model::links::LinkEnd;
+use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Checked, Deployment, Model};
 use cachewright_plan::{DataSize, Group, ObservedNode, UnitState};
 use cachewright_render::Artifact;

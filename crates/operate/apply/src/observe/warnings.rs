@@ -2,7 +2,7 @@
 //! that are new. To recognize new ones, each install stores the node's warnings of that time beside its files.
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Level};
-use cachewright_model::users::replication_rules;
+use cachewright_model::replication_rules;
 use cachewright_servers::names::MASTERUSER;
 use cachewright_servers::text::acl::AclRule;
 

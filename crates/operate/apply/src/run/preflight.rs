@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use cachewright_change::Subject;
-use cachewright_model::peers::{Endpoint, PeerCredentials};
+use cachewright_model::links::PeerCredentials;
+use cachewright_model::peers::Endpoint;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{SecretSource, ServerConfig};
 use cachewright_plan::{Operation, Step, UnitState};

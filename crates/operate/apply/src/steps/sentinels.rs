@@ -2,8 +2,7 @@
 
 use cachewright_change::running::monitor_commands;
 use cachewright_live::redis::RedisClient;
-use cachewright_model::Server;
-use cachewright_model::{AnyNode, Topology};
+use cachewright_model::{AnyNode, Server, Topology};
 use cachewright_plan::Group;
 
 use crate::fleet::Fleet;

@@ -16,10 +16,9 @@ use cachewright_live::{
 use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::{AnyNode, Model, Monitor, SLOT_COUNT, ServerConfig, Topology};
 use cachewright_render::NodeLayout;
-use cachewright_servers::names::CLIENT_RECONFIG_SCRIPT;
 use cachewright_servers::names::{
-    CLUSTER_DATABASES, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCED, REPLICA_PRIORITY,
-    REPLICA_READ_ONLY,
+    CLIENT_RECONFIG_SCRIPT, CLUSTER_DATABASES, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCED,
+    REPLICA_PRIORITY, REPLICA_READ_ONLY,
 };
 
 use super::unknown::{untrusted_member, with_untrusted_members};

@@ -5,14 +5,13 @@
 //! - The planner does no I/O, so it first estimates the size of each slot. [`unmeasured_slots`] lists the slots that
 //!   `apply` must *measure* before it plans again.
 
-use cachewright_model::ServerConfig;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
 
 use cachewright_change::Risk;
 use cachewright_change::risks::Harm;
 use cachewright_live::Observed;
-use cachewright_model::Slots;
+use cachewright_model::{ServerConfig, Slots};
 use cachewright_servers::names::{IMPORT_MODE, MAXMEMORY, MAXMEMORY_POLICY};
 
 use crate::group::{Group, Member};

@@ -8,11 +8,10 @@ mod passwords;
 pub(crate) mod roles;
 mod states;
 
-use cachewright_model::Server;
 use std::collections::BTreeMap;
 
 use cachewright_live::{NodeState, ObservedSet};
-use cachewright_model::{AnyNode, Deployment, Model};
+use cachewright_model::{AnyNode, Deployment, Model, Server};
 
 use self::roles::ObservedServer;
 use self::states::StateIndex;

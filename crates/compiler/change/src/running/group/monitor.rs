@@ -6,10 +6,9 @@
 //! deployment.
 
 use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, SetMember};
-use cachewright_model::Server;
 use cachewright_model::peers::Endpoint;
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{AnyNode, ConfigValue, Deployment, Model, Monitor, Node, Setting, User};
+use cachewright_model::{AnyNode, ConfigValue, Deployment, Model, Monitor, Node, Server, Setting, User};
 use cachewright_servers::catalog::sentinel::directive;
 use cachewright_servers::names::{
     AUTH_PASS, AUTH_USER, DENY_SCRIPTS_RECONFIG, PARALLEL_SYNCS, REPLICA_ANNOUNCED,

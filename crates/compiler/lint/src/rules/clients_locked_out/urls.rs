@@ -1,11 +1,12 @@
 //! Compares the URL of an application with its server, in the order in which a connection fails: host, port, TLS, login.
 
-use crate::Context;
 use cachewright_diagnostic::Diagnostic;
 use cachewright_model::peers::Peer;
 use cachewright_model::runtime::{ClientHost, ClientLogin, ClientUrl};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_servers::names::{PORT, TLS_PORT};
+
+use crate::Context;
 
 pub(super) fn check(cx: &Context<'_>, server: &Peer) -> Vec<Diagnostic> {
     let Some(runtime) = &server.runtime() else { return Vec::new() };

@@ -6,7 +6,6 @@
 
 mod safe_defaults;
 
-use crate::SettingKey;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -14,24 +13,24 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin};
 use cachewright_servers::catalog;
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{
-    ACLFILE, APPENDFILENAME, BIND, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_IP, CLUSTER_CONFIG_FILE,
-    CLUSTER_ENABLED, CLUSTER_PREFERRED_ENDPOINT_TYPE, DBFILENAME, DIR, LOADMODULE, MASTERAUTH, MASTERUSER,
-    PORT, PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE, TLS_AUTH_CLIENTS,
-    TLS_AUTH_CLIENTS_USER, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER, TLS_KEY_FILE,
-    TLS_KEY_FILE_PASS, TLS_PORT, TLS_REPLICATION,
+    ACLFILE, APPENDFILENAME, APPENDONLY, BIND, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_IP,
+    CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, CLUSTER_PREFERRED_ENDPOINT_TYPE, DBFILENAME, DIR, LOADMODULE,
+    MASTERAUTH, MASTERUSER, PORT, PROTECTED_MODE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCE_IP, REQUIREPASS, SAVE,
+    TLS_AUTH_CLIENTS, TLS_AUTH_CLIENTS_USER, TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLUSTER,
+    TLS_KEY_FILE, TLS_KEY_FILE_PASS, TLS_PORT, TLS_REPLICATION,
 };
 use cachewright_servers::value::{Value, combine_lines};
 
 pub(super) use self::safe_defaults::{Persistence, Written};
-use super::Lowering;
 use super::config::{ConfigContext, MergedConfig};
+use super::context::Lowering;
 use super::directive::{check_derived_available, newest_facts};
 use super::nodes::BareNode;
-use crate::listeners::BIND_SOURCE_ADDR_SINCE;
-use crate::origin::{Derivation, Origin};
 use crate::spec::{AuthClients, DeploymentSpec, SecretRef, TlsSpec, TopologyKind};
-use crate::{ConfigValue, Setting};
-use crate::{Host, Login, Tls, User};
+use crate::{
+    BIND_SOURCE_ADDR_SINCE, ConfigValue, Derivation, Host, Login, Origin, Setting, SettingKey, Settings, Tls,
+    User,
+};
 
 /// A derived setting before validation.
 #[derive(Debug, Clone)]
@@ -173,7 +172,7 @@ pub(super) fn defaults(
 fn saves_nothing(explicit: &MergedConfig) -> bool {
     let save = explicit.settings.get(SAVE).map(|setting| &setting.value);
     let snapshots_off = matches!(save, Some(ConfigValue::Known(Value::Save(points))) if points.is_empty());
-    snapshots_off && !super::redis::has_aof(&explicit.settings)
+    snapshots_off && !self::has_aof(&explicit.settings)
 }
 
 pub(super) fn tls_replication(tls: &Tls) -> DerivedSetting {
@@ -538,3 +537,9 @@ fn validate(
 
 #[cfg(test)]
 mod tests;
+
+pub(super) fn has_aof(settings: &Settings) -> bool {
+    settings
+        .get(APPENDONLY)
+        .is_some_and(|setting| matches!(setting.value, ConfigValue::Known(Value::Bool(true))))
+}

@@ -10,10 +10,8 @@ use cachewright_servers::value::Value;
 
 use super::{DerivedSetting, setting_from_args};
 use crate::lower::config::MergedConfig;
-use crate::origin::Derivation;
 use crate::spec::{DeploymentSpec, Purpose};
-use crate::{ConfigValue, Setting};
-use crate::{NodeId, Topology};
+use crate::{ConfigValue, Derivation, NodeId, Setting, Topology};
 
 /// After a failover, the new primary has one replica fewer. With fewer than this, it would have none and refuse writes.
 const REPLICAS_FOR_WRITE_GUARD: usize = 2;
@@ -154,8 +152,8 @@ impl Written<'_> {
 
 #[cfg(test)]
 mod tests {
+    use crate::Derivation::{Cache, Durability, Partitions};
     use crate::Origin;
-    use crate::origin::Derivation::{Cache, Durability, Partitions};
     use crate::testing::lower_spec;
 
     /// The defaults of each node, in one line for each.

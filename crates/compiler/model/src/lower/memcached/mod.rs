@@ -3,22 +3,21 @@
 #[cfg(test)]
 mod tests;
 
-use crate::{Doubt, Doubts, ServerConfig, ServerSet, Settings};
-
 use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::names::{LISTEN, PORT, USER};
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, merge_config};
+use super::context::{Lowering, profile_configs};
+use super::logins::observer;
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
-use super::redis::{observer, profile_configs};
 use super::service::service;
 use super::target::target;
-use super::{Lowering, derived, memcached_option, set};
-use crate::Setting;
-use crate::origin::Derivation;
+use super::{derived, memcached_option, set};
 use crate::spec::MemcachedSpec;
-use crate::{Deployment, Host, Node, NodeKind};
+use crate::{
+    Deployment, Derivation, Doubt, Doubts, Host, Node, NodeKind, ServerConfig, ServerSet, Setting, Settings,
+};
 
 /// Lowers every deployment whose version is known.
 pub(super) fn deployments(lowering: &mut Lowering<'_>) -> Vec<Deployment> {

@@ -7,34 +7,34 @@
 //! - *global* `sentinel …` directives, such as `announce-ip`.
 //! - `sentinel …` directives for one monitored primary, which are stored with the monitored deployment.
 
-use crate::{Doubt, Doubts, Origin, Part, ServerConfig, ServerSet};
-use cachewright_servers::value::Value;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Owner, Span, Spanned, builtin};
-use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::sentinel::{SentinelScope, behaviour, directive};
+use cachewright_servers::catalog::{Engine, Target};
 use cachewright_servers::names::{
     ACLFILE, ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, AUTH_PASS, AUTH_USER, REPLICA_ANNOUNCE_IP, REQUIREPASS,
     RESOLVE_HOSTNAMES, SENTINEL_PASS, SENTINEL_USER, USER,
 };
+use cachewright_servers::value::Value;
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
+use super::context::Lowering;
+use super::logins::{login, observer};
 use super::nodes::{BareNode, bare_nodes, declared_data_dir, report_no_hosts, report_undefined_nodes};
-use super::redis::{login, observer};
 use super::service::service;
 use super::target::target;
-use super::{Lowering, derived, sentinel_setting, set};
-use crate::Settings;
-use crate::origin::Derivation;
+use super::{derived, sentinel_setting, set};
+use crate::lower::users::sentinel_users;
 use crate::peers::is_host;
 use crate::spec::{ConfigTable, SentinelsSpec};
-use crate::users::{DEFAULT_USER, sentinel_users};
-use crate::{ConfigValue, Setting};
-use crate::{Deployment, Host, Login, Node, NodeKind, Tls, Topology, sentinels_dir};
-use cachewright_servers::catalog::Target;
+use crate::users::DEFAULT_USER;
+use crate::{
+    ConfigValue, Deployment, Derivation, Doubt, Doubts, Host, Login, Node, NodeKind, Origin, Part,
+    ServerConfig, ServerSet, Setting, Settings, Tls, Topology, sentinels_dir,
+};
 
 /// Lowers every sentinel set whose version is known, and completes the settings of the monitored deployments.
 pub(super) fn lower_sentinel_sets(
@@ -199,7 +199,7 @@ fn lower_tls(spec: &SentinelsSpec, name: &str, deployments: &[Deployment]) -> Op
         has_plain_port,
         replication,
         cluster_bus: false,
-        plain_replication_span: super::redis::off_span(tls.replication),
+        plain_replication_span: super::tls::off_span(tls.replication),
         plain_bus_span: None,
         span: tls.span,
     })

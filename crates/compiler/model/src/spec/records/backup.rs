@@ -104,6 +104,10 @@ impl DescribeSyntax for Repository {
     }
 }
 
+impl BackupSpec {
+    pub const DEFAULT_KEEP: Seconds = Seconds(14 * Seconds::DAY);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

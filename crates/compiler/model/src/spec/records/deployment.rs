@@ -13,7 +13,6 @@ use super::platform::{ContainerSpec, ManagedSpec, Platform};
 use super::proxy::ProxySpec;
 use super::sentinels::ServerEngine;
 use super::service::ServiceSpec;
-use crate::Backup;
 use crate::spec::Seconds;
 use crate::spec::decode::{Decode, Decoder, choice, record, report_invalid, report_wrong_type};
 use crate::spec::host_paths::{DataDir, HostPath};
@@ -132,7 +131,7 @@ impl DeploymentSpec {
     /// For how many days a managed service keeps its snapshots, if the spec says so in `backup` or in `managed`.
     pub fn snapshot_days(&self) -> Option<Spanned<i64>> {
         let Some(backup) = &self.backup else { return self.managed.as_ref()?.snapshot_days };
-        let keep = backup.keep.unwrap_or(Spanned::new(Backup::DEFAULT_KEEP, backup.span));
+        let keep = backup.keep.unwrap_or(Spanned::new(BackupSpec::DEFAULT_KEEP, backup.span));
         Some(keep.map(|keep| keep.0.div_ceil(Seconds::DAY).cast_signed()))
     }
 

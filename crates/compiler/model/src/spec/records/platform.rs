@@ -4,8 +4,8 @@
 use std::sync::LazyLock;
 
 use super::common::ConfigTable;
-pub use crate::platform::Platform;
 use crate::spec::decode::{Decode, Decoder, decode_choice, record};
+pub use crate::spec::platform::Platform;
 use crate::spec::raw::RawNode;
 use crate::spec::scalars::{ByteSize, HostPort};
 use crate::spec::shape::{DescribeSyntax, Keywords, Shape};

@@ -7,15 +7,11 @@ mod running;
 mod users;
 mod written;
 
-use cachewright_model::Monitor;
-use cachewright_model::Node;
-use cachewright_model::ServerSet;
-use cachewright_model::{HostId, NodeId};
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Fact, Facts, Sources, Span, Spanned, builtin};
 use cachewright_model::spec::Survives;
-use cachewright_model::{NodeKind, ServerConfig, UnknownScope};
+use cachewright_model::{HostId, Monitor, Node, NodeId, NodeKind, ServerConfig, ServerSet, UnknownScope};
 use cachewright_servers::catalog::{Build, Engine, Modules, Release, Target, Version, module};
 use cachewright_servers::names::{LOADMODULE, PORT};
 use cachewright_servers::text::SyntaxErrorKind;

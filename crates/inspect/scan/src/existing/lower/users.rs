@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use cachewright_diagnostic::{Diagnostics, SourceId, Sources, Span, Spanned};
-use cachewright_model::users::{AclDialect, DEFAULT_USER, Password, RuleContext, keep_valid, password_hash};
-use cachewright_model::{Secret, ServerConfig, Setting, User};
+use cachewright_model::users::{AclDialect, DEFAULT_USER, Password, password_hash};
+use cachewright_model::{RuleContext, Secret, ServerConfig, Setting, User, keep_valid};
 use cachewright_servers::text::ByteRange;
 use cachewright_servers::text::acl::AclUser;
 

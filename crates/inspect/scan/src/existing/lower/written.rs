@@ -4,9 +4,6 @@
 //! users that it is given. The reader groups the lines by setting, decides which of them take effect ([`Repeat`]), and parses
 //! those into a [`Setting`]. [`ReadLines`] says for each line whether it decides a setting or was skipped, and why.
 
-use super::input::{FoundPassword, ReferencePassword, ServerInput};
-use crate::server::WrittenOption;
-use cachewright_model::Doubt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -18,7 +15,7 @@ use cachewright_model::setting_parser::{
 use cachewright_model::spec::secrets::may_hold_secret;
 use cachewright_model::users::{Users, UsersOrigin};
 use cachewright_model::{
-    ConfigValue, Monitor, NodeKind, Origin, Secret, ServerConfig, Setting, SettingKey, UnknownValue,
+    ConfigValue, Doubt, Monitor, NodeKind, Origin, Secret, ServerConfig, Setting, SettingKey, UnknownValue,
 };
 use cachewright_servers::catalog::memcached::OptionValue;
 use cachewright_servers::catalog::sentinel::{SentinelRepeat, SentinelScope};
@@ -31,8 +28,10 @@ use cachewright_servers::value::{
 };
 use cachewright_servers::{catalog, text};
 
+use super::input::{FoundPassword, ReferencePassword, ServerInput};
 use super::read_lines::{DecidingLines, LineKey, ReadLines, Refusal, SkipReason, SkippedLine};
 use super::users::existing_users;
+use crate::server::WrittenOption;
 
 /// What the lines of one server mean.
 pub(super) struct WrittenServer {

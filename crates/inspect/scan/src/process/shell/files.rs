@@ -11,10 +11,11 @@ use cachewright_model::{Unknown, UnknownScope};
 
 use super::expand::is_simple_pattern;
 use super::facts::FACTS;
-use super::state::{Interpreter, STEP, Status, add_unknowns};
+use super::state::{Interpreter, STEP, Status};
 use super::syntax::Redirect;
 use super::text::{base_name, from_file_system, has_flag, printable, quoted};
 use crate::loader::normalize;
+use crate::process::client_changes::add_unknowns;
 use crate::process::{FileEntry, FileSystem, LookupError};
 use crate::{FileKind, Loader, ReadError};
 

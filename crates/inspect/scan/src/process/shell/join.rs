@@ -14,8 +14,9 @@ use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::names::{ACLFILE, INCLUDE, LOADMODULE, MONITOR, RESOLVE_HOSTNAMES, USER};
 
 use super::files::Content;
-use super::state::{Binding, Call, Interpreter, Scope, State, add_unknowns};
+use super::state::{Binding, Call, Interpreter, Scope, State};
 use super::text::{join_words, printable, strs, words};
+use crate::process::client_changes::add_unknowns;
 use crate::process::{FileEntry, FileSystem, Process};
 
 impl Interpreter<'_, '_> {

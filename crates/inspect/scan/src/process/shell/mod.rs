@@ -32,7 +32,6 @@ mod word;
 use cachewright_diagnostic::{MappedText, Span};
 use cachewright_model::Unknown;
 
-pub(super) use self::state::add_unknowns;
 use self::state::{Interpreter, Notes};
 pub(crate) use self::text::join_words;
 use super::Process;

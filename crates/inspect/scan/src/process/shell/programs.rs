@@ -15,9 +15,10 @@ use super::facts::{FACTS, Wrapper};
 use super::join::scope_of;
 use super::parser::Parser;
 use super::rendered::is_container_script;
-use super::state::{Binding, Call, Interpreter, STEP, Status, add_unknowns};
+use super::state::{Binding, Call, Interpreter, STEP, Status};
 use super::text::{base_name, has_flag, printable, quoted, strs, words};
 use crate::FileKind;
+use crate::process::client_changes::add_unknowns;
 
 const SHELLS: &[&str] = &["sh", "bash", "ash", "dash"];
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

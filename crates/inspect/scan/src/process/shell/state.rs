@@ -17,6 +17,7 @@ use super::files::Content;
 use super::syntax::Command;
 use super::text::from_file_system;
 use crate::Loader;
+use crate::process::client_changes::add_unknowns;
 use crate::process::{Environment, FileSystem, Process};
 
 /// Work is counted in bytes copied, so that one limit bounds both time and memory.
@@ -322,18 +323,5 @@ impl<'a, 'files> Interpreter<'a, 'files> {
     pub(super) fn limit(&self) -> Option<Unknown> {
         let reason = "its scripts exceed cachewright's limit on size, steps or nesting";
         self.notes.limit_reached.map(|span| Unknown::new(UnknownScope::AnyLine, span, reason))
-    }
-}
-
-/// Adds unknowns, but keeps only one for each scope. A list that gets too long ends with the widest scope.
-pub(in crate::process) fn add_unknowns(list: &mut Vec<Unknown>, unknowns: impl IntoIterator<Item = Unknown>) {
-    const MAX_UNKNOWNS: usize = 32;
-    for mut unknown in unknowns {
-        if list.len() >= MAX_UNKNOWNS {
-            unknown.scope = UnknownScope::AnyLine;
-        }
-        if list.iter().all(|other| other.scope != unknown.scope) {
-            list.push(unknown);
-        }
     }
 }

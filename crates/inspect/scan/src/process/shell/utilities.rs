@@ -10,8 +10,9 @@ use cachewright_servers::text::shell::is_name_char;
 
 use super::facts::FACTS;
 use super::files::Content;
-use super::state::{Interpreter, STEP, Status, add_unknowns};
+use super::state::{Interpreter, STEP, Status};
 use super::text::{self, has_flag, join_words, operands, strs, unescape};
+use crate::process::client_changes::add_unknowns;
 use crate::process::{FileEntry, LookupError};
 
 /// The program is not one of the utilities that we can follow.

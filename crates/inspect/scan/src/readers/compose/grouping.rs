@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use cachewright_diagnostic::{MappedText, Span};
 
 use super::project::services;
-use crate::format::mentions_server;
+use crate::glance::mentions_server;
 use crate::yaml::Yaml;
 
 /// The override files that Compose looks for, by priority. Empty unless it reads `path` by default.

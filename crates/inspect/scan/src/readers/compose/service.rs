@@ -14,7 +14,8 @@ use crate::process::{Container, Environment, ExecProbe, shell};
 use crate::readers::capabilities::dropped_setuid;
 use crate::readers::dockerfile::Build;
 use crate::readers::interpolation::{LimitExceeded, VALUE_OVERHEAD_BYTES};
-use crate::readers::{dockerfile, other_keys, parse_binary_size};
+use crate::readers::quantity::parse_binary_size;
+use crate::readers::{dockerfile, other_keys};
 use crate::yaml::Yaml;
 use crate::{FileKind, Loader, ReadError};
 

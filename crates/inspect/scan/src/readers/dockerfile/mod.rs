@@ -13,7 +13,7 @@ use cachewright_platforms::compose;
 use cachewright_servers::text::code_lines;
 
 use self::stage::Builder;
-use crate::format::{first_word, mentions_server};
+use crate::glance::{first_word, mentions_server};
 use crate::loader::InputFile;
 use crate::process::Container;
 use crate::readers::interpolation::{Budget, LimitExceeded};

@@ -188,6 +188,18 @@ fn upper_bound(constraint: &str) -> (&str, &str) {
     constraint.split_at(constraint.find(|c: char| !"<>=~^ ".contains(c)).unwrap_or(0))
 }
 
+/// Words that may follow the engine in the name of a server, as opposed to `exporter` or `operator`.
+const NAME_SUFFIXES: [&str; 11] = [
+    "cache", "cluster", "config", "ha", "master", "primary", "replica", "sentinel", "server", "stack",
+    "values",
+];
+
+/// The engine in the name of a server's chart, image or workload, such as `bitnami/redis-cluster`.
+pub(in crate::readers) fn engine_named(name: &str) -> Option<Engine> {
+    let word = name.rsplit(['-', '_', '/', '.']).find(|word| !NAME_SUFFIXES.contains(word))?;
+    Engine::ALL.into_iter().find(|engine| engine.name() == word)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -103,6 +103,6 @@ fn has_template_lines(text: &MappedText, entry: &Yaml) -> bool {
     let Some((before, after)) = text.split_at_checked(start) else { return false };
     let margin = before.rsplit('\n').next().unwrap_or_default().len();
     let lines = after.lines().skip(1).filter(|line| !line.trim().is_empty());
-    let mut release_lines = lines.take_while(|line| crate::format::indentation(line) >= margin);
+    let mut release_lines = lines.take_while(|line| crate::glance::indentation(line) >= margin);
     release_lines.any(|line| line.trim_start().starts_with("{{"))
 }

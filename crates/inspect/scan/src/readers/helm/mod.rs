@@ -16,19 +16,17 @@ use cachewright_diagnostic::MappedText;
 use cachewright_servers::catalog::Engine;
 
 use self::chart::Chart;
-pub(super) use self::other_charts::engine_named;
+pub(super) use self::chart::engine_named;
 pub(super) use self::release::Release;
 pub(crate) use self::release::has_known_dependency;
 pub(super) use self::template::render;
 use super::kubernetes;
-use crate::format::file_name;
+use crate::glance::file_name;
 use crate::loader::InputFile;
 use crate::unsupported::UnsupportedFormat;
 use crate::yaml::Yaml;
 use crate::{ExistingServer, FileKind, Loader};
 
-/// A limit, because YAML aliases can repeat a chart any number of times.
-const MAX_CHARTS: usize = 50;
 /// Reaches a chart from a file such as `envs/prod/values.yaml`.
 const SEARCHED_DIRS: usize = 3;
 

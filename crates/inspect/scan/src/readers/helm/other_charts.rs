@@ -15,9 +15,10 @@ use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::image::ImageReference;
 use cachewright_servers::text::code_lines;
 
-use super::release::RENDER_HELP;
+use super::Release;
+use super::chart::engine_named;
+use super::release::{MAX_CHARTS, RENDER_HELP};
 use super::values::without_template_lines;
-use super::{MAX_CHARTS, Release};
 use crate::config_kind::is_server_config;
 use crate::process::shell::split_words;
 use crate::process::{Container, FileEntry};
@@ -46,11 +47,6 @@ const CHART_KEYS: [&str; 11] = [
     "resources",
     "resourcesPreset",
 ];
-/// Words that may follow the engine in the name of a server, as opposed to `exporter` or `operator`.
-const NAME_SUFFIXES: [&str; 11] = [
-    "cache", "cluster", "config", "ha", "master", "primary", "replica", "sentinel", "server", "stack",
-    "values",
-];
 /// A made-up path at which the containers get the lines of their blocks.
 const CONFIG_PATH: &str = "/chart/server.conf";
 
@@ -74,12 +70,6 @@ pub(in crate::readers) fn read(release: &Release, loader: &mut Loader<'_>) -> Ve
             .map_or_else(|| subcharts(values), |chart| vec![chart]),
     };
     read_charts(&charts, release, loader)
-}
-
-/// The engine in the name of a server's chart, image or workload, such as `bitnami/redis-cluster`.
-pub(in crate::readers) fn engine_named(name: &str) -> Option<Engine> {
-    let word = name.rsplit(['-', '_', '/', '.']).find(|word| !NAME_SUFFIXES.contains(word))?;
-    Engine::ALL.into_iter().find(|engine| engine.name() == word)
 }
 
 /// The engine that the image or a block of settings shows.

@@ -184,7 +184,7 @@ impl Release {
         let Some((_, metadata)) = self.local_chart.take() else { return vec![self] };
         let mut releases = Vec::new();
         let mut dependency_keys = Vec::new();
-        for dependency in metadata["dependencies"].items().iter().take(super::MAX_CHARTS) {
+        for dependency in metadata["dependencies"].items().iter().take(self::MAX_CHARTS) {
             let Some(chart) = dependency["name"].text().filter(|name| super::engine_named(name).is_some())
             else {
                 continue;
@@ -240,3 +240,6 @@ pub(crate) fn has_known_dependency(metadata: &str) -> bool {
         .filter_map(|name| name.split([' ', ',', '}']).find(|word| !word.is_empty()))
         .any(|name| Chart::named(name.trim_matches(['"', '\''])).next().is_some())
 }
+
+/// A limit, because YAML aliases can repeat a chart any number of times.
+pub(super) const MAX_CHARTS: usize = 50;

@@ -4,6 +4,7 @@
 use std::cell::Cell;
 
 use crate::ExistingServer;
+use crate::yaml::Yaml;
 
 const MAX_SERVERS: usize = 2000;
 /// The size of all pods, with their variables and files filled in.
@@ -45,4 +46,10 @@ impl Budget {
         }
         (self.bytes.get() > MAX_EXPANDED_MIB << 20).then(|| format!("{MAX_EXPANDED_MIB} MiB for all pods"))
     }
+}
+
+/// The memory that a value needs once its aliases are expanded, in bytes.
+pub(super) fn expanded_size(yaml: &Yaml) -> usize {
+    let children = yaml.items().iter().chain(yaml.entries().iter().map(|(_, value)| value));
+    size_of::<Yaml>() + yaml.as_str().map_or(0, str::len) + children.map(expanded_size).sum::<usize>()
 }

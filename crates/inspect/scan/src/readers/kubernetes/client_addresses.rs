@@ -7,11 +7,12 @@ use std::net::IpAddr;
 
 use cachewright_model::runtime::{AddressKind, ClientAddress, Workload};
 
+use super::budget::expanded_size;
 use super::manifests::Resource;
 use super::mark_placeholders;
 use super::network::{MAX_SERVICE_PORTS, container_port, is_headless, target_port};
-use super::pod::{Pod, expanded_size};
-use super::runtime::number;
+use super::pod::Pod;
+use crate::readers::quantity::number;
 use crate::yaml::Yaml;
 
 /// What the name or the selector of a Service ends with if it is meant for the primary, as in `isMaster` or `role: leader`.

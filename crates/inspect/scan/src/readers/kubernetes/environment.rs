@@ -5,27 +5,18 @@
 
 use std::sync::LazyLock;
 
-use cachewright_diagnostic::{MappedText, Provenance};
+use cachewright_diagnostic::MappedText;
 use regex::bytes::Regex;
 
 use super::pod::Pod;
 use crate::process::Environment;
+use crate::readers::placeholders::{PLACEHOLDER, mark_placeholders, regex, replace_matches};
 use crate::yaml::Yaml;
 
-/// `${NAME}` and `${NAME:=default}` of envsubst, Flux and `OpenShift`, and `{{ .name | filter }}` of template engines.
-static PLACEHOLDER: LazyLock<Regex> =
-    LazyLock::new(|| regex(r"\$\{(\w+)(?::?[-=][^{}\n]*)?\}|\$?\{\{[-. ]*([\w.]*)[^{}\n]*\}\}"));
 /// What the kubelet expands: `$(NAME)`, and `$$` for a literal `$`.
 static REFERENCE: LazyLock<Regex> = LazyLock::new(|| regex(r"\$\$|\$\(([\w.-]+)\)"));
-/// `$(NAME)` of the kubelet, and `$NAME` of a shell.
-static ANY_VARIABLE: LazyLock<Regex> = LazyLock::new(|| regex(r"\$\((\w+)\)|\$([A-Z_][A-Z0-9_]*)"));
 /// A shell variable without a default, as the value of an option.
 static OPTION_VARIABLE: LazyLock<Regex> = LazyLock::new(|| regex(r#"--[a-z-]+ +"?\$\{([A-Z0-9_]+)\}"#));
-
-/// Compiles a pattern without Unicode support, so `\w` only matches ASCII.
-fn regex(pattern: &str) -> Regex {
-    Regex::new(&format!("(?-u){pattern}")).expect("the pattern is valid")
-}
 
 impl Pod<'_> {
     /// The variables of a container: `HOSTNAME`, then `envFrom`, then `env`.
@@ -171,49 +162,7 @@ fn mark_undeclared_placeholders(text: &MappedText, env: &Environment) -> MappedT
     })
 }
 
-/// Makes the placeholders in a text unknown.
-pub(in crate::readers) fn mark_placeholders(text: &MappedText) -> MappedText {
-    replace_matches(text, &PLACEHOLDER, unknown_value)
-}
-
 /// Replaces the placeholders for which there is a value.
 pub(super) fn fill_placeholders(text: &MappedText, value: impl Fn(&str) -> Option<MappedText>) -> MappedText {
     replace_matches(text, &PLACEHOLDER, |name, _| value(name))
-}
-
-/// Also makes `$(NAME)` and `$NAME` unknown, for a flag that a chart may pass to Kubernetes or to a shell.
-pub(in crate::readers) fn mark_variables(flag: &MappedText) -> MappedText {
-    mark_placeholders(&replace_matches(flag, &ANY_VARIABLE, unknown_value))
-}
-
-/// The unknown value for a placeholder. Inside a Secret, even the name of a placeholder must not be printed.
-#[expect(clippy::unnecessary_wraps, reason = "it is an argument of `replace_matches`")]
-fn unknown_value(name: &str, written: &MappedText) -> Option<MappedText> {
-    let name = if written.has(Provenance::Confidential) { "SECRET" } else { name };
-    Some(MappedText::unknown(name, written.span()))
-}
-
-/// Replaces the matches of a pattern. `replacement` gets the name (the first group that matched) and the whole match, and returns
-/// `None` to keep the match.
-fn replace_matches(
-    text: &MappedText,
-    pattern: &Regex,
-    mut replacement: impl FnMut(&str, &MappedText) -> Option<MappedText>,
-) -> MappedText {
-    let mut replaced = MappedText::default();
-    let mut position = 0;
-    for captures in pattern.captures_iter(text.as_bytes()) {
-        let range = captures.get_match().range();
-        let name = captures.iter().skip(1).flatten().next().map_or("", |group| &text[group.range()]);
-        if let Some(value) = replacement(name, &text.slice(range.clone())) {
-            replaced.push(&text.slice(position..range.start));
-            replaced.push(&value);
-            position = range.end;
-        }
-    }
-    if position == 0 {
-        return text.clone();
-    }
-    replaced.push(&text.slice(position..text.len()));
-    replaced
 }

@@ -14,12 +14,11 @@ use cachewright_diagnostic::{Diagnostic, Diagnostics, MappedText, Provenance, Sp
 use cachewright_model::Unknown;
 use cachewright_model::runtime::Values;
 
-use super::budget::Budget;
+use super::budget::{Budget, expanded_size};
 use super::kustomize::Kustomization;
 use super::mark_placeholders;
-use super::pod::expanded_size;
 use crate::Loader;
-use crate::format::mentions_server;
+use crate::glance::mentions_server;
 use crate::loader::InputFile;
 use crate::process::FileEntry;
 use crate::readers::helm::{self, Release};

@@ -20,10 +20,10 @@ use std::path::Path;
 use cachewright_diagnostic::{Diagnostic, MappedText, Syntax, builtin};
 use cachewright_model::runtime::Runtime;
 
-pub(super) use self::environment::{mark_placeholders, mark_variables};
 use self::manifests::{ChartOrigin, Manifests, Resource};
 use super::helm::{self, Release};
-use crate::format::mentions_server;
+pub(super) use super::placeholders::{mark_placeholders, mark_variables};
+use crate::glance::mentions_server;
 use crate::loader::InputFile;
 use crate::process::{FileEntry, Process};
 use crate::{ConfigKind, ExistingServer, Loader};

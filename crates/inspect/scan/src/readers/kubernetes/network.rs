@@ -5,9 +5,10 @@ use std::net::{IpAddr, Ipv4Addr};
 use cachewright_diagnostic::Spanned;
 use cachewright_model::runtime::{NetworkMode, PortScope, PublishedPort, ServiceAddress};
 
+use super::budget::expanded_size;
 use super::manifests::Resource;
-use super::pod::{Pod, expanded_size};
-use super::runtime::number;
+use super::pod::Pod;
+use crate::readers::quantity::number;
 use crate::yaml::Yaml;
 
 /// Bounds the work for each pod. No cache has as many.

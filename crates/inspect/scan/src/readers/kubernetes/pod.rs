@@ -8,11 +8,13 @@ use cachewright_diagnostic::{MappedText, Spanned};
 use cachewright_model::runtime::Workload;
 use cachewright_model::{Unknown, UnknownScope};
 
+use super::budget::expanded_size;
 use super::manifests::{Manifests, Resource};
+use super::mark_placeholders;
 use super::volumes::Volumes;
-use super::{mark_placeholders, runtime};
-use crate::format::mentions_server;
+use crate::glance::mentions_server;
 use crate::process::Container;
+use crate::readers::quantity::number;
 use crate::yaml::Yaml;
 use crate::{ConfigKind, ExistingServer, Loader};
 
@@ -39,8 +41,8 @@ pub(super) fn read_workload(
         kind => kind.parse().ok()?,
     };
     let spec = workload.spec();
-    let replicas: Option<u32> = runtime::number(&spec["replicas"]);
-    let first: u32 = runtime::number(&spec["ordinals"]["start"]).unwrap_or(0);
+    let replicas: Option<u32> = number(&spec["replicas"]);
+    let first: u32 = number(&spec["ordinals"]["start"]).unwrap_or(0);
     let mut servers = Vec::new();
     // A workload that is scaled to zero is still checked, as one pod.
     for ordinal in first..first.saturating_add(replicas.unwrap_or(1).max(1)) {
@@ -210,7 +212,7 @@ impl<'a> Pod<'a> {
 
     pub(super) fn replicas(&self) -> Option<Spanned<u32>> {
         let replicas = &self.workload.spec()["replicas"];
-        Some(Spanned::new(runtime::number(replicas)?, replicas.span))
+        Some(Spanned::new(number(replicas)?, replicas.span))
     }
 }
 
@@ -226,9 +228,9 @@ fn is_likely_client(container: &Yaml, follows_server: bool) -> bool {
     match container["ports"].items() {
         [] if !container["readinessProbe"]["httpGet"].is_null() => true,
         [] => follows_server && !name.contains("sentinel") && !mentions_server(name),
-        ports => ports.iter().all(|port| {
-            runtime::number(&port["containerPort"]).is_some_and(|port| WEB_PORTS.contains(&port))
-        }),
+        ports => ports
+            .iter()
+            .all(|port| number(&port["containerPort"]).is_some_and(|port| WEB_PORTS.contains(&port))),
     }
 }
 
@@ -237,10 +239,4 @@ fn secret_references(container: &Yaml) -> Vec<MappedText> {
     let keys = container["env"].items().iter().map(|variable| &variable["valueFrom"]["secretKeyRef"]);
     let references = keys.chain(container["envFrom"].items().iter().map(|source| &source["secretRef"]));
     references.flat_map(|secret| [&secret["name"], &secret["key"]]).filter_map(Yaml::text).cloned().collect()
-}
-
-/// The memory that a value needs once its aliases are expanded, in bytes.
-pub(super) fn expanded_size(yaml: &Yaml) -> usize {
-    let children = yaml.items().iter().chain(yaml.entries().iter().map(|(_, value)| value));
-    size_of::<Yaml>() + yaml.as_str().map_or(0, str::len) + children.map(expanded_size).sum::<usize>()
 }

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::MappedText;
 
+use super::budget::expanded_size;
 use super::environment::fill_placeholders;
 use super::manifests::{Manifests, Resource};
-use super::pod::expanded_size;
 use crate::process::FileEntry;
 use crate::readers::helm::Release;
 use crate::yaml::{Yaml, YamlValue};

@@ -3,8 +3,6 @@
 //! They become the server's [`Runtime`]. Keys that we do not interpret are only *fingerprinted*: `diff` can tell that they
 //! have changed, but not what that means. This file also parses the numbers and quantities of manifests.
 
-use std::str::FromStr;
-
 use cachewright_diagnostic::{MappedText, Provenance, Spanned};
 use cachewright_model::Fingerprints;
 use cachewright_model::runtime::{Probe, ProbeAction, ProbeKind, Runtime};
@@ -13,7 +11,8 @@ use super::network::container_port;
 use super::pod::Pod;
 use crate::process::{Container, Environment, ExecProbe};
 use crate::readers::capabilities::dropped_setuid;
-use crate::readers::{other_keys, scale_decimal};
+use crate::readers::other_keys;
+use crate::readers::quantity::milli_units;
 use crate::yaml::{Yaml, YamlValue};
 
 const PROBES: [(&str, ProbeKind); 3] = [
@@ -155,28 +154,4 @@ pub(super) fn resource_field(selector: &Yaml, container: &Yaml) -> Option<u64> {
     // Both numbers are in thousandths, so the default divisor of 1 is 1000.
     let divisor = selector["divisor"].as_str().and_then(milli_units).filter(|divisor| *divisor > 0);
     Some(milli_units(container["resources"][group][name].as_str()?)?.div_ceil(divisor.unwrap_or(1000)))
-}
-
-/// Parses a scalar, such as a port, a count or an IP address.
-pub(super) fn number<T: FromStr>(yaml: &Yaml) -> Option<T> {
-    yaml.as_str()?.parse().ok()
-}
-
-/// Parses a quantity such as `1.5Gi`, `100m` or `12e6` into thousandths.
-pub(super) fn milli_units(quantity: &str) -> Option<u64> {
-    let (digits, suffix) = quantity.split_at(quantity.find(char::is_alphabetic).unwrap_or(quantity.len()));
-    let factor = if suffix == "m" { 1 } else { multiplier(suffix)?.checked_mul(1000)? };
-    scale_decimal(digits, factor)
-}
-
-/// What the suffix of a quantity, such as `M`, `Gi` or `e6`, multiplies it by.
-fn multiplier(suffix: &str) -> Option<u128> {
-    const DECIMAL: [&str; 6] = ["", "k", "M", "G", "T", "P"];
-    const BINARY: [&str; 6] = ["", "Ki", "Mi", "Gi", "Ti", "Pi"];
-    for (base, units) in [(1000_u128, DECIMAL), (1024, BINARY)] {
-        if let Some((exponent, _)) = (0..).zip(units).find(|(_, unit)| *unit == suffix) {
-            return Some(base.pow(exponent));
-        }
-    }
-    10_u128.checked_pow(suffix.strip_prefix(['e', 'E'])?.parse().ok()?)
 }

@@ -277,6 +277,6 @@ fn a_broken_line_of_a_secret_is_masked() {
 #[test]
 fn quantities_are_parsed_exactly() {
     // The results are in thousandths. `GB` is not a unit of Kubernetes, and 9e99 overflows.
-    let parsed = ["1.5Ki", "100m", "2e3", "1M", "1GB", "9e99"].map(super::runtime::milli_units);
+    let parsed = ["1.5Ki", "100m", "2e3", "1M", "1GB", "9e99"].map(crate::readers::quantity::milli_units);
     assert_eq!(parsed, [Some(1_536_000), Some(100), Some(2_000_000), Some(1_000_000_000), None, None]);
 }

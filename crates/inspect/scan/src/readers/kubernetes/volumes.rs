@@ -13,9 +13,9 @@ use cachewright_model::runtime::{Mount, Storage, VolumeClaim};
 
 use super::manifests::Resource;
 use super::pod::Pod;
-use super::runtime::milli_units;
 use crate::Loader;
 use crate::process::{Container, FileEntry, FileSystem};
+use crate::readers::quantity::milli_units;
 use crate::yaml::Yaml;
 
 pub(super) struct Volumes<'a> {

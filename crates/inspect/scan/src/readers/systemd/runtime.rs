@@ -8,7 +8,7 @@ use cachewright_model::runtime::{Mount, NetworkMode, Runtime, Storage, UnitType}
 
 use super::unit::Unit;
 use crate::process::is_unusual_binary;
-use crate::readers::parse_binary_size;
+use crate::readers::quantity::parse_binary_size;
 use crate::server::server_binary;
 
 /// The keys that make paths writable, each with the directory that its paths are relative to and the storage there.

@@ -11,8 +11,8 @@ use cachewright_diagnostic::{Diagnostic, builtin};
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::image::{ImageReference, Product};
 
+use super::budget::expanded_size;
 use super::manifests::{Manifests, Resource};
-use super::pod::expanded_size;
 use crate::readers::other_keys;
 use crate::server::server_binary;
 use crate::yaml::Yaml;

@@ -14,8 +14,8 @@ use super::pod_set::{PodSet, selected_password};
 use super::{Manifests, Resource};
 use crate::process::FileEntry;
 use crate::readers::kubernetes::network::service_scope;
-use crate::readers::kubernetes::runtime::number;
 use crate::readers::kubernetes::volumes::absent;
+use crate::readers::quantity::number;
 use crate::yaml::Yaml;
 
 pub(super) const GROUP: &str = "redis.redis.opstreelabs.in";

@@ -16,6 +16,7 @@ use cachewright_servers::names::CLIENT_OUTPUT_BUFFER_LIMIT;
 use crate::process::{Container, FileEntry, Process};
 use crate::readers::kubernetes::manifests::{Manifests, Resource};
 use crate::readers::kubernetes::{mark_placeholders, network, runtime};
+use crate::readers::quantity::number;
 use crate::yaml::Yaml;
 use crate::{ExistingServer, Loader};
 
@@ -83,7 +84,7 @@ impl<'a> PodSet<'a> {
 
     /// Reads a number of pods, shards or replicas. If the field is not a number, the servers are only partly checked.
     pub(super) fn read_count(&mut self, field: &Yaml, default: u32) -> u32 {
-        let count = runtime::number(field);
+        let count = number(field);
         if count.is_none() {
             self.unknown_if_set(field, "the number of its pods is unknown");
         }
