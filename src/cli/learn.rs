@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::pluralize;
 use cachewright_files::{check_can_overwrite, read_cli_text, write_atomic};
-use cachewright_live::learn::{
+use cachewright_learn::{
     FACTS_FILE_HEADER, facts_file, learn_from_binary, learn_from_server, parameters_file,
 };
 use cachewright_live::redis::Credentials;

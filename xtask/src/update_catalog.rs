@@ -8,7 +8,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use cachewright_live::learn::{facts_file, learn_from_binary};
+use cachewright_learn::{facts_file, learn_from_binary};
 use cachewright_servers::catalog::{LearnedFacts, Version, acl, directive, minor};
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, Value, value};
 

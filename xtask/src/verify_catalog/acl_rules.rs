@@ -1,7 +1,7 @@
 //! Verifies the ACL facts by applying each rule to a test user.
 
+use cachewright_learn::{Aspect, CatalogComparison};
 use cachewright_live::ClientError;
-use cachewright_live::learn::{Aspect, CatalogComparison};
 use cachewright_live::redis::RedisClient;
 use cachewright_servers::catalog::acl;
 use cachewright_servers::catalog::acl::{AclArg, SanitizePrinted, SubcommandRules};

@@ -1,9 +1,8 @@
 //! Verifies memcached's options: their rows in `stats settings`, their defaults and their runtime commands.
 
-use cachewright_live::ClientError;
-use cachewright_live::TempServer;
-use cachewright_live::learn::{Aspect, CatalogComparison};
+use cachewright_learn::{Aspect, CatalogComparison};
 use cachewright_live::memcached::MemcachedClient;
+use cachewright_live::{ClientError, TempServer};
 use cachewright_servers::catalog::memcached::{StatFormat, options};
 use cachewright_servers::value::option_value_to_stat;
 

@@ -9,9 +9,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use cachewright_live::Protocol;
-use cachewright_live::TempServer;
-use cachewright_live::learn::{CatalogComparison, learn_from_binary};
+use cachewright_learn::{CatalogComparison, learn_from_binary};
+use cachewright_live::{Protocol, TempServer};
 
 pub(crate) fn run(binary: &Path) -> Result<()> {
     let report = compare(binary).with_context(|| binary.display().to_string())?;
@@ -39,7 +38,7 @@ fn compare(binary: &Path) -> Result<CatalogComparison> {
 
 #[cfg(test)]
 mod tests {
-    use cachewright_live::learn::Aspect;
+    use cachewright_learn::Aspect;
 
     use super::*;
 

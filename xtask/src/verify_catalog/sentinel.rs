@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_learn::{Aspect, CatalogComparison};
 use cachewright_live::ClientError;
-use cachewright_live::learn::{Aspect, CatalogComparison};
 use cachewright_live::redis::RedisClient;
 use cachewright_servers::catalog::sentinel::{
     SentinelArgKind, SentinelFacts, SentinelScope, behaviour, directives,

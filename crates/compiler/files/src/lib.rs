@@ -16,6 +16,7 @@ mod secrets;
 mod text;
 mod walk;
 mod write;
+pub mod yaml;
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -11,10 +11,9 @@
 //! |---|---|
 //! | `rules` | one file for each rule |
 //! | `lints` | the table `[lints]` |
-//! | [`conf`] | validates a whole redis.conf or sentinel.conf, in the order in which a server reads it |
 //! | [`example`] | the failing and the fixed example on the page of a rule |
 //! | `gaps` | the unreadable or invalid parts of an input that keep rules from running |
-//! | [`failover`] | whether a primary would be replaced, for every kind of input |
+//! | `fault_tolerance` | what can fail at once, and what a set survives |
 //! | `access`, `memcached`, `nodes`, `runtime`, `threshold` | helpers that rules share |
 //!
 //! # Adding a rule
@@ -41,10 +40,9 @@
 //! - A rule that an earlier stage also reports is declared in `cachewright_diagnostic::builtin`.
 
 mod access;
-pub mod conf;
 mod context;
 pub mod example;
-pub mod failover;
+mod fault_tolerance;
 mod gaps;
 mod lints;
 mod nodes;

@@ -164,11 +164,6 @@ pub(super) fn filesystem_id<'m>(fleet: &Fleet<'m>, host: HostId) -> &'m str {
     if fleet.host(host).is_loopback() { "localhost" } else { fleet.machine_address(host) }
 }
 
-/// The sentinel set that monitors a deployment, if all of its sentinels could be resolved.
-pub(super) fn sentinel_set<'m>(fleet: &Fleet<'m>, name: &str) -> Option<&'m ServerSet> {
-    fleet.sentinel_set(name).filter(|set| set.all_nodes_resolved)
-}
-
 /// The memcached servers on a machine.
 pub(super) fn memcached_on_machine<'m>(fleet: &Fleet<'m>, host: HostId) -> impl Iterator<Item = Server<'m>> {
     let address = fleet.machine_address(host);

@@ -87,7 +87,7 @@ impl<'m> HostedServer<'m> {
     /// Where the user, and not the image, sets a directive or memcached option.
     pub(super) fn written_at(&self, name: &str) -> Option<Span> {
         let setting = if self.set.is_memcached() { self.option(name) } else { self.setting(name) };
-        setting?.origin.span().filter(|span| !self.runtime.image_directives.contains(span))
+        setting?.origin.span().filter(|span| !self.runtime.image.directives.contains(span))
     }
 
     /// The ports that the server listens on. `None` if they are unknown.
@@ -114,7 +114,7 @@ impl<'m> HostedServer<'m> {
     pub(super) fn published_port(&self) -> Option<&'m PublishedPort> {
         let listeners = self.listeners()?;
         let forwarded =
-            self.runtime.ports.iter().filter(|port| !port.is_udp && listeners.contains(port.target));
+            self.runtime.network.ports.iter().filter(|port| !port.is_udp && listeners.contains(port.target));
         // `max_by_key` returns the last of equal elements, and we want the first.
         forwarded.rev().max_by_key(|port| port.scope)
     }
@@ -135,7 +135,7 @@ impl<'m> HostedServer<'m> {
                 Authentication::Unknown => None,
             },
             NodeKind::Sentinel
-                if self.runtime.declares_default_user || self.config.is_unknown(&[REQUIREPASS]) =>
+                if self.runtime.start.declares_default_user || self.config.is_unknown(&[REQUIREPASS]) =>
             {
                 None
             }
@@ -174,7 +174,7 @@ impl<'m> HostedServer<'m> {
         let config = self.redis()?;
         let dir = if self.is_unset(DIR) { "." } else { config.text(DIR)? };
         let path: PathBuf =
-            self.runtime.working_dir.clone().unwrap_or_default().join(dir).components().collect();
+            self.runtime.files.working_dir.clone().unwrap_or_default().join(dir).components().collect();
         // `components` does not resolve `..`, so such a path cannot be compared with mount points.
         (path.has_root() && !dir.contains("..")).then_some(path)
     }

@@ -66,7 +66,6 @@ mod fleet;
 mod identity;
 mod keys;
 mod kubectl;
-pub mod learn;
 mod login;
 mod masking;
 pub mod memcached;
@@ -135,7 +134,7 @@ pub(crate) use self::sentinel::observe_sentinel;
 pub use self::server_state::{ServerState, observe_server};
 pub use self::slot::key_slot;
 pub use self::sync::SyncError;
-pub use self::temp_server::TempServer;
+pub use self::temp_server::{STARTUP_SETTINGS, TempServer};
 pub use self::tls::{TlsClient, TlsConfigError, TlsSettings, TrustExceptions, crypto_provider};
 pub use self::trust::TrustedServers;
 

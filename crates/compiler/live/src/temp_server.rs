@@ -18,7 +18,7 @@ use crate::redis::{Credentials, RedisClient};
 use crate::{Address, ClientError, Protocol, TIMEOUT};
 
 /// Settings that [`TempServer`] overrides, so their defaults cannot be learned.
-pub(crate) const STARTUP_SETTINGS: [&str; 3] = [PORT, BIND, REQUIREPASS];
+pub const STARTUP_SETTINGS: [&str; 3] = [PORT, BIND, REQUIREPASS];
 
 /// Another process may take the free port before the server binds it.
 const START_RETRIES: usize = 2;

@@ -79,7 +79,6 @@ mod render;
 mod terraform;
 #[cfg(test)]
 mod tests;
-pub mod yaml;
 
 pub use self::backend::{
     Backend, Cost, FamilyDefaults, FamilyError, ManualChange, RenderedDir, backend, built_in_templates,

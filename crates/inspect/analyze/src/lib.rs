@@ -62,10 +62,10 @@ mod usage;
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Level, Rule};
-use cachewright_lint::failover::{Doubt, ObstacleRule};
 use cachewright_lint::lint_level;
 use cachewright_live::Link;
 use cachewright_model::Model;
+use cachewright_model::failover::{Doubt, ObstacleRule};
 use cachewright_model::sizing::{Estimate, estimate};
 use cachewright_model::spec::Date;
 

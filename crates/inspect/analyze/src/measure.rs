@@ -8,13 +8,13 @@ use std::num::NonZeroU32;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use cachewright_lint::failover::PeerTask;
 use cachewright_live::memcached::observe_memcached;
 use cachewright_live::{
     Address, BackupStatus, ConnectOptions, ConnectionDetails, Error, FleetAccess, Instance, NodeState,
     PeerAccess, Place, Protocol, Reading, SampledKey, ServerState, Timeouts, check_container_identity,
     is_listening, read_backup_status, read_peer_access, run_concurrently, start_hot_key_tracking,
 };
+use cachewright_model::failover::PeerTask;
 use cachewright_model::peers::{Endpoint, is_host};
 use cachewright_model::{AnyNode, Keyspace, Model};
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE, PORT};

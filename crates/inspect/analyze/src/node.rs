@@ -4,13 +4,13 @@
 use std::net::IpAddr;
 
 use cachewright_diagnostic::{Diagnostic, Help, Location, Rule, Syntax};
-use cachewright_lint::failover::Doubt;
 use cachewright_live::shell::{CommandLogin, renamed};
 use cachewright_live::{
     Address, BackupStatus, CertificateProblem, ClusterNode, ClusterNodes, ConnectionDetails, Error,
     KeySample, ListedReplica, Monitored, NodeState, Observed, PasswordSource, PeerAccess, Place, Reading,
     RequestError, SampledKey, ServerState, Usage,
 };
+use cachewright_model::failover::Doubt;
 use cachewright_model::peers::Endpoint;
 use cachewright_model::{AnyNode, Deployment, Keyspace, ServerConfig, Slots};
 use cachewright_render::client_binary;

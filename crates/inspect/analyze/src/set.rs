@@ -9,11 +9,11 @@ use std::net::IpAddr;
 
 use cachewright_diagnostic::Help;
 use cachewright_diagnostic::output::messages::list_nodes;
-use cachewright_lint::failover::{Obstacle, ObstacleKind};
 use cachewright_live::{
     ClusterNode, ClusterNodes, Instance, Link, Monitored, ObservedSet, PlacedServer, Placement, Role,
     SetMember, SetProblem,
 };
+use cachewright_model::failover::{Obstacle, ObstacleKind};
 use cachewright_model::peers::{Address, Endpoint};
 use cachewright_model::{NodeKind, Topology, sentinels_dir};
 
@@ -160,7 +160,7 @@ impl<'a> MeasuredSet<'a> {
         owners.any(|line| self.cluster_member(reporter, line).is_some_and(|member| member.name == node.name))
     }
 
-    /// The position of `node` in [`Self::all`]. `cachewright_lint::failover` identifies nodes by this index.
+    /// The position of `node` in [`Self::all`]. `cachewright_model::failover` identifies nodes by this index.
     pub(crate) fn index_of(&self, node: &MeasuredNode<'_>) -> usize {
         self.all.iter().position(|other| other.is(node)).expect("`all` has the nodes of every set")
     }

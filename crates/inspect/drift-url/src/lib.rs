@@ -183,7 +183,11 @@ fn input_name(files: &Fleet, node: &AnyNode<'_>) -> String {
 }
 
 fn publishes_port(server: &ExistingServer, port: u16) -> bool {
-    server.runtime.iter().flat_map(|runtime| &runtime.ports).any(|mapping| mapping.published == Some(port))
+    server
+        .runtime
+        .iter()
+        .flat_map(|runtime| &runtime.network.ports)
+        .any(|mapping| mapping.published == Some(port))
 }
 
 /// Keeps only the candidates that fit, unless none does.

@@ -192,19 +192,21 @@ fn container_addresses(
     declared: &ExistingServer,
     runtime: &Runtime,
 ) -> Vec<ClientAddress> {
-    let mut addresses = runtime.pod_addresses.clone();
-    match runtime.network.map(|mode| mode.value) {
+    let mut addresses = runtime.network.pod_addresses.clone();
+    match runtime.network.mode.map(|mode| mode.value) {
         Some(NetworkMode::Disabled) => return addresses,
         Some(NetworkMode::Host) => return [addresses, listen_addresses(instance)].concat(),
         // A pod without sidecars only shares its network among servers.
-        Some(NetworkMode::Shared) if !runtime.platform.has_pods() || !runtime.sidecars.is_empty() => {
+        Some(NetworkMode::Shared)
+            if !runtime.platform.has_pods() || !runtime.placement.sidecars.is_empty() =>
+        {
             addresses.push(ClientAddress::direct("localhost".to_owned()));
         }
         _ => {}
     }
     if !runtime.platform.has_pods() {
         addresses.extend(declared.addresses.iter().cloned().map(ClientAddress::direct));
-        for port in &runtime.ports {
+        for port in &runtime.network.ports {
             let host = declared.name().clone();
             addresses.push(ClientAddress {
                 kind: AddressKind::HostPort,

@@ -165,7 +165,7 @@ pub(super) fn guessed_version(
 /// Such as ``compose.yaml:2 (image `redis:latest`)``. An image name that may be confidential is left out.
 fn place_and_image(server: &ExistingServer, sources: &Sources) -> String {
     let place = Place::new(sources, server.declaration.span);
-    match server.runtime.as_ref().and_then(|runtime| runtime.image_name.as_ref()) {
+    match server.runtime.as_ref().and_then(|runtime| runtime.image.name.as_ref()) {
         Some(image) if image.provenance() < Provenance::Confidential => {
             format!("{place} (image `{}`)", image.as_str())
         }
@@ -398,7 +398,8 @@ impl ServerNotes<'_> {
         let in_image: Vec<_> =
             facts.into_iter().flat_map(|facts| facts.modules(Some(release.versions.first))).collect();
         let runtime = instance.server.runtime.as_ref();
-        let old_image = runtime.and_then(|runtime| runtime.image).map(|image| sources.mapped(image.span));
+        let old_image =
+            runtime.and_then(|runtime| runtime.image.known).map(|image| sources.mapped(image.span));
         let is_same_image = old_image.is_some_and(|old| old.as_str().trim_matches(['"', '\'']) == image);
         for (name, module) in instance.config.known_modules().into_iter().flatten() {
             let Some(path) = module.line.first().map(|path| String::from_utf8_lossy(path)) else { continue };
@@ -461,13 +462,13 @@ impl ServerNotes<'_> {
     fn check_runtime(&mut self) {
         let Some(runtime) = &self.instance.server.runtime else { return };
         // The limit of a container is kept: as `container.memory`, or as the `memory` of the host that replaces it.
-        if runtime.memory_limit.is_some() && !runtime.is_container() {
+        if runtime.limits.memory.is_some() && !runtime.is_container() {
             self.add(
                 Severity::Warning,
                 "the memory limit of this server's systemd unit is left out: set `memory` of its host in the spec",
             );
         }
-        if runtime.open_files_limit.is_some() {
+        if runtime.limits.open_files.is_some() {
             self.add(Severity::Warning, "this server's limit on open files is not copied into the spec");
         }
         if let Some(message) = runtime.operator_users_note {

@@ -187,7 +187,7 @@ fn network_obstacle(server: &ExistingServer, endpoint: &Endpoint) -> Option<&'st
     let is_specific = |address: &String| {
         is_loopback(address) || address.parse::<IpAddr>().is_ok_and(|ip| !ip.is_unspecified())
     };
-    match server.runtime.as_ref()?.network.map(|mode| mode.value) {
+    match server.runtime.as_ref()?.network.mode.map(|mode| mode.value) {
         Some(NetworkMode::Host) => {
             Some("its container uses the host network, and the containers of a spec use a private one")
         }
@@ -249,14 +249,14 @@ pub(super) fn notes(instances: &[ImportedInstance<'_>], draft: &SpecDraft, sourc
 /// Notes on the ports and mounts of an old Compose service. `is_published` says whether the spec publishes its port.
 fn service_notes(runtime: &Runtime, is_published: bool, sources: &Sources) -> Vec<Note> {
     let mut notes = Vec::new();
-    if !is_published && let Some(port) = runtime.ports.first() {
+    if !is_published && let Some(port) = runtime.network.ports.first() {
         let message = "the spec does not publish this port, so clients outside the Compose network lose access: \
                        before you publish it again, make sure that the server requires a password";
         notes.push(Note::at(Severity::Warning, sources, port.span, message));
     }
-    for mount in runtime.mounts.iter().filter(|mount| mount.storage == Storage::Persistent) {
+    for mount in runtime.files.mounts.iter().filter(|mount| mount.storage == Storage::Persistent) {
         // The settings of a configuration file are in the spec.
-        let has_config = runtime.config_file.iter().any(|file| file.starts_with(&mount.path));
+        let has_config = runtime.files.config_file.iter().any(|file| file.starts_with(&mount.path));
         if !has_config {
             let message = "the new container does not get this mount: it keeps its keys in a new volume";
             notes.push(Note::at(Severity::Warning, sources, mount.span, message));
@@ -274,7 +274,7 @@ fn pod_notes(instance: &ImportedInstance<'_>, runtime: &Runtime, sources: &Sourc
             notes.push(Note::at(Severity::Warning, sources, found.span, &message));
         }
     }
-    for sidecar in &runtime.sidecars {
+    for sidecar in &runtime.placement.sidecars {
         let message = "the spec leaves out this sidecar container: for a metrics exporter, set `container.exporter`; add \
                        any other in a Kustomize overlay";
         notes.push(Note::at(Severity::Warning, sources, *sidecar, message));
@@ -285,7 +285,7 @@ fn pod_notes(instance: &ImportedInstance<'_>, runtime: &Runtime, sources: &Sourc
              `container.tls-secret`",
         ));
     }
-    if !runtime.secret_references.is_empty() {
+    if !runtime.start.secret_references.is_empty() {
         notes.push(Note::warning(
             "the new pods read their passwords from a new Secret, which is named after the spec, and not from your \
              existing Secrets",
@@ -334,12 +334,13 @@ fn left_out_keys(runtime: &Runtime, sources: &Sources) -> Option<Note> {
 
 /// A note if the server has another image than the official one. A spec only keeps such an image for its modules.
 fn other_image(instance: &ImportedInstance<'_>, runtime: &Runtime, sources: &Sources) -> Option<Note> {
-    let name = runtime.image_name.as_ref()?;
+    let name = runtime.image.name.as_ref()?;
     let needs_modules = false;
     let official = official_image(instance.target.release(), needs_modules);
     // Both point into the static list of known images, so the same address means the same image.
     let is_official = runtime
         .image
+        .known
         .zip(ImageReference::parse(&official).image())
         .is_some_and(|(own, official)| std::ptr::eq(own.value, official));
     if is_official || instance.server.has_modules() {

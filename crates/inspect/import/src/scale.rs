@@ -18,7 +18,9 @@ pub(super) fn expand<'s>(
     for (index, server) in stack.servers.iter().enumerate() {
         servers.push((Cow::Borrowed(server), index));
         let service = server.runtime.as_ref().filter(|runtime| runtime.is_on_one_machine());
-        let Some(count) = service.and_then(|runtime| runtime.replicas).filter(|count| count.value > 1) else {
+        let Some(count) =
+            service.and_then(|runtime| runtime.placement.replicas).filter(|count| count.value > 1)
+        else {
             continue;
         };
         for number in 2..=count.value.min(MAX_COPIES) {

@@ -77,6 +77,7 @@
 //! | a kind of environment or output directory, for `diff` and `render --check` | `repository/` |
 
 mod conceal;
+pub mod conf_check;
 pub mod config_kind;
 mod confined;
 pub mod discover;
@@ -97,7 +98,7 @@ mod stack;
 mod unknown_values;
 mod unsupported;
 
-use cachewright_platforms::yaml;
+use cachewright_files::yaml;
 
 pub use self::conceal::{read_edited, read_rendered};
 pub use self::format::InputFormat;

@@ -80,7 +80,7 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
         let after = Side::new(new, node);
         let changes = server_changes([&Side::new(old, old_node), &after], keeps_primary, release);
         // A Deployment starts the new pod before it stops the old one.
-        let workload = after.container().and_then(|runtime| runtime.workload);
+        let workload = after.container().and_then(|runtime| runtime.placement.workload);
         let overlaps = workload.is_some_and(|workload| workload.value == Workload::Deployment);
         NodeDiff { node: *node, changes, is_alone: after.is_alone() && !overlaps }
     });
@@ -294,7 +294,8 @@ fn replacement_reason(old: &Side<'_>, new: &Side<'_>) -> Option<String> {
         return Some("it moves to another namespace".to_owned());
     }
     // A StatefulSet names its volumes after itself. Its name is the first component of the server's path.
-    let is_stateful = before.workload.is_some_and(|workload| workload.value == Workload::StatefulSet);
+    let is_stateful =
+        before.placement.workload.is_some_and(|workload| workload.value == Workload::StatefulSet);
     let is_renamed = old.server.path().iter().next() != new.server.path().iter().next();
     // A claim that the workload only refers to outlives the name.
     let has_existing_claim =
@@ -443,7 +444,7 @@ fn add_runtime_changes([old, new]: [&Side<'_>; 2], has_known_versions: bool, cha
     // What a pod that we cannot see has is not among its keys.
     if old_runtime.is_managed == new_runtime.is_managed {
         let [old_kind, new_kind] =
-            [&old_runtime, &new_runtime].map(|runtime| runtime.workload.map(|kind| kind.value));
+            [&old_runtime, &new_runtime].map(|runtime| runtime.placement.workload.map(|kind| kind.value));
         let is_same_workload = old_kind == new_kind && old.server.path() == new.server.path();
         changes.extend(keys::runtime_changes(&old_runtime, &new_runtime, is_same_workload, is_explained));
     }
@@ -747,7 +748,7 @@ impl<'m> Side<'m> {
         let (Subject::Setting(name), Some(runtime)) = (subject, &self.server.runtime) else { return false };
         let Some(span) = self.config.in_effect(name).place() else { return true };
         let line = self.sources().line_span(span);
-        runtime.image_directives.iter().any(|name| self.sources().line_span(*name) == line)
+        runtime.image.directives.iter().any(|name| self.sources().line_span(*name) == line)
     }
 
     /// Whether only the names of some values suggest this server, in a chart that we do not know.
@@ -772,7 +773,7 @@ impl<'m> Side<'m> {
     fn saves_to_volume(&self) -> Option<bool> {
         let has_volume = self.container().is_some_and(|runtime| {
             runtime.has_known_mounts()
-                && runtime.mounts.iter().any(|mount| mount.storage == Storage::Persistent)
+                && runtime.files.mounts.iter().any(|mount| mount.storage == Storage::Persistent)
         });
         self.keeps_data().or((self.asks_to_save() && has_volume).then_some(true))
     }
@@ -810,7 +811,10 @@ impl<'m> Side<'m> {
     fn runtime_with_ports_of(&self, other: &Side<'_>) -> Option<Runtime> {
         let mut runtime = self.server.runtime.clone()?;
         if runtime.platform.has_pods() {
-            runtime.ports.retain(|port| self.may_listen_on(port.target) || other.may_listen_on(port.target));
+            runtime
+                .network
+                .ports
+                .retain(|port| self.may_listen_on(port.target) || other.may_listen_on(port.target));
         }
         Some(runtime)
     }
@@ -821,7 +825,7 @@ impl<'m> Side<'m> {
         let is_pod = runtime.platform.has_pods();
         match runtime.mount_containing(&dir).map(|mount| mount.storage) {
             // An image that we do not know may declare a volume.
-            None => is_pod || runtime.image.is_some(),
+            None => is_pod || runtime.image.known.is_some(),
             Some(Storage::Ephemeral) => is_pod,
             Some(storage) => storage == Storage::Memory,
         }
@@ -843,7 +847,7 @@ impl<'m> Side<'m> {
     }
 
     fn image(&self) -> Option<&str> {
-        Some(self.server.runtime.as_ref()?.image_name.as_ref()?.as_str())
+        Some(self.server.runtime.as_ref()?.image.name.as_ref()?.as_str())
     }
 
     /// The `7` of a tag such as `7-alpine`.
@@ -866,14 +870,16 @@ impl<'m> Side<'m> {
         let container = self.container().and(self.runtime_with_ports_of(self));
         let addresses = match container {
             _ if self.has_only_socket() => vec!["its Unix socket only".to_owned()],
-            Some(runtime) if runtime.network.is_some_and(|network| network.value == NetworkMode::Host) => {
+            Some(runtime)
+                if runtime.network.mode.is_some_and(|network| network.value == NetworkMode::Host) =>
+            {
                 vec!["the network of its host".to_owned()]
             }
-            Some(runtime) if !runtime.ports.is_empty() => {
+            Some(runtime) if !runtime.network.ports.is_empty() => {
                 let text = |port: &PublishedPort| {
                     format!("port {}", port_text(port.scope, port.published, port.target))
                 };
-                runtime.ports.iter().map(text).collect()
+                runtime.network.ports.iter().map(text).collect()
             }
             Some(runtime) if !runtime.is_managed => vec!["the network of its containers".to_owned()],
             Some(_) => Vec::new(),
@@ -917,7 +923,7 @@ impl<'m> Side<'m> {
 
     fn stated_namespace(&self) -> Option<&str> {
         let runtime = self.server.runtime.as_ref()?;
-        if runtime.is_namespace_assumed { None } else { runtime.namespace.as_deref() }
+        if runtime.placement.is_namespace_assumed { None } else { runtime.placement.namespace.as_deref() }
     }
 
     fn namespace(&self) -> &str {
@@ -957,7 +963,7 @@ impl<'m> Side<'m> {
             Syntax::ServerFlags => true,
             // memcached.conf has the same syntax as the command line.
             Syntax::MemcachedFlags => {
-                self.runtime().is_some_and(|(runtime, _)| runtime.config_file.is_none())
+                self.runtime().is_some_and(|(runtime, _)| runtime.files.config_file.is_none())
             }
             _ => false,
         })

@@ -100,8 +100,8 @@ pub(super) fn start_changes(old: &Runtime, new: &Runtime) -> Vec<Change> {
 
 /// Whether `runtime` has every mount of `other`, whatever their sources are.
 fn has_mounts_of(runtime: &Runtime, other: &Runtime) -> bool {
-    other.mounts.iter().all(|wanted| {
-        runtime.mounts.iter().any(|mount| {
+    other.files.mounts.iter().all(|wanted| {
+        runtime.files.mounts.iter().any(|mount| {
             mount.path == wanted.path
                 && mount.storage == wanted.storage
                 && mount.is_read_only == wanted.is_read_only
@@ -111,9 +111,10 @@ fn has_mounts_of(runtime: &Runtime, other: &Runtime) -> bool {
 
 /// Whether two start scripts run the server with the same config file, and in the same relation to their shell.
 fn starts_same_way(old: &Runtime, new: &Runtime) -> bool {
-    old.config_file.as_ref().map(|file| &file.value) == new.config_file.as_ref().map(|file| &file.value)
-        && old.is_last_command == new.is_last_command
-        && old.shell_parent.is_some() == new.shell_parent.is_some()
+    old.files.config_file.as_ref().map(|file| &file.value)
+        == new.files.config_file.as_ref().map(|file| &file.value)
+        && old.start.is_last_command == new.start.is_last_command
+        && old.start.shell_parent.is_some() == new.start.shell_parent.is_some()
 }
 
 /// The edits of the values of a chart or an operator, by the first two parts of their paths, as in `master.resources`.

@@ -127,15 +127,15 @@ impl RuntimePart {
     /// The risks of a change of this part.
     fn harms(self, old: &Runtime, new: &Runtime) -> Vec<Harm> {
         match self {
-            Self::MemoryLimit if is_lowered(old.memory_limit, new.memory_limit) => vec![Harm::LessMemory],
+            Self::MemoryLimit if is_lowered(old.limits.memory, new.limits.memory) => vec![Harm::LessMemory],
             // The default depends on the host, so a first limit is not known to be lower.
             Self::OpenFilesLimit
-                if old.open_files_limit.is_some()
-                    && is_lowered(old.open_files_limit, new.open_files_limit) =>
+                if old.limits.open_files.is_some()
+                    && is_lowered(old.limits.open_files, new.limits.open_files) =>
             {
                 vec![Harm::FewerFiles]
             }
-            Self::ReadOnlyRoot if new.read_only_root.is_none() => vec![Harm::WritableRoot],
+            Self::ReadOnlyRoot if new.files.read_only_root.is_none() => vec![Harm::WritableRoot],
             Self::MemoryLimit | Self::OpenFilesLimit | Self::ReadOnlyRoot => Vec::new(),
             Self::Ports => port_harms(old, new),
             Self::Network => match reach(new).cmp(&reach(old)) {
@@ -158,14 +158,15 @@ impl RuntimePart {
     fn entries(self, runtime: &Runtime) -> Vec<Entry<'_>> {
         use RuntimeValue::{Enabled, Limit, Name, Network, Port};
 
-        let mounts = |storage| runtime.mounts.iter().filter(move |mount| mount.storage == storage);
+        let mounts = |storage| runtime.files.mounts.iter().filter(move |mount| mount.storage == storage);
         let is_for_data = |mount: &&Mount| !mount.is_single_file && !mount.is_read_only;
         match self {
             Self::MemoryLimit => {
-                runtime.memory_limit.iter().map(|limit| Entry::new(Limit(limit.value), limit.span)).collect()
+                runtime.limits.memory.iter().map(|limit| Entry::new(Limit(limit.value), limit.span)).collect()
             }
             Self::OpenFilesLimit => runtime
-                .open_files_limit
+                .limits
+                .open_files
                 .iter()
                 .map(|limit| Entry::new(Limit(limit.value), limit.span))
                 .collect(),
@@ -173,10 +174,11 @@ impl RuntimePart {
                 let entry = |&PublishedPort { scope, published, target, is_udp, span }: &PublishedPort| {
                     Entry::new(Port { scope, published, target, is_udp }, span)
                 };
-                runtime.ports.iter().map(entry).collect()
+                runtime.network.ports.iter().map(entry).collect()
             }
             Self::Network => {
-                let networks = runtime.network.iter().filter(|network| network.value != NetworkMode::Shared);
+                let networks =
+                    runtime.network.mode.iter().filter(|network| network.value != NetworkMode::Shared);
                 networks.map(|network| Entry::new(Network(network.value), network.span)).collect()
             }
             Self::Volumes => mounts(Storage::Persistent)
@@ -193,11 +195,12 @@ impl RuntimePart {
                 all.into_iter().map(|mount| Entry::mount(mount, runtime)).collect()
             }
             Self::ReadOnlyRoot => {
-                runtime.read_only_root.iter().map(|span| Entry::new(Enabled, *span)).collect()
+                runtime.files.read_only_root.iter().map(|span| Entry::new(Enabled, *span)).collect()
             }
             Self::Secrets => {
-                let names =
-                    mounts(Storage::Config).flat_map(|mount| &mount.source).chain(&runtime.secret_references);
+                let names = mounts(Storage::Config)
+                    .flat_map(|mount| &mount.source)
+                    .chain(&runtime.start.secret_references);
                 names.map(|name| Entry::new(Name(name.as_str()), name.span())).collect()
             }
         }
@@ -206,7 +209,7 @@ impl RuntimePart {
 
 fn has_unknown_source(runtime: &Runtime) -> bool {
     let mut sources =
-        runtime.mounts.iter().filter(|mount| !mount.is_read_only).flat_map(|mount| &mount.source);
+        runtime.files.mounts.iter().filter(|mount| !mount.is_read_only).flat_map(|mount| &mount.source);
     sources.any(|source| source.has(Provenance::Unknown))
 }
 
@@ -216,7 +219,7 @@ fn is_lowered(old: Option<Spanned<u64>>, new: Option<Spanned<u64>>) -> bool {
 }
 
 fn port_harms(old: &Runtime, new: &Runtime) -> Vec<Harm> {
-    if old.ports.iter().chain(&new.ports).any(|port| port.scope == PortScope::Unknown) {
+    if old.network.ports.iter().chain(&new.network.ports).any(|port| port.scope == PortScope::Unknown) {
         return vec![Harm::UnknownValue];
     }
     let mut harms = Vec::new();
@@ -337,14 +340,20 @@ pub(super) fn names_change(old: &ExistingServer, new: &ExistingServer) -> Option
 
 /// The widest group of clients that can reach a container from outside. `None` if it publishes nothing.
 fn reach(runtime: &Runtime) -> Option<PortScope> {
-    let is_on_host = runtime.network.is_some_and(|network| network.value == NetworkMode::Host);
-    runtime.ports.iter().map(|port| port.scope).chain(is_on_host.then_some(PortScope::AllInterfaces)).max()
+    let is_on_host = runtime.network.mode.is_some_and(|network| network.value == NetworkMode::Host);
+    runtime
+        .network
+        .ports
+        .iter()
+        .map(|port| port.scope)
+        .chain(is_on_host.then_some(PortScope::AllInterfaces))
+        .max()
 }
 
 /// Whether a port is no longer published, or only to fewer clients.
 fn loses_port(old: &Runtime, new: &Runtime) -> bool {
-    !old.ports.iter().all(|before| {
-        new.ports.iter().any(|after| {
+    !old.network.ports.iter().all(|before| {
+        new.network.ports.iter().any(|after| {
             after.published == before.published
                 && after.is_udp == before.is_udp
                 && after.scope >= before.scope
@@ -354,15 +363,16 @@ fn loses_port(old: &Runtime, new: &Runtime) -> bool {
 
 /// Whether a port is published to more clients. Another number for the same clients does not count.
 fn gains_port(old: &Runtime, new: &Runtime) -> bool {
-    let is_only_port_moved = old.ports.len() == 1 && new.ports.len() == 1 && reach(new) <= reach(old);
+    let is_only_port_moved =
+        old.network.ports.len() == 1 && new.network.ports.len() == 1 && reach(new) <= reach(old);
     // A port inside the cluster adds no clients, because pods reach each other without a Service.
     !is_only_port_moved
-        && new.ports.iter().any(|port| port.scope != PortScope::Cluster && !publishes(old, port))
+        && new.network.ports.iter().any(|port| port.scope != PortScope::Cluster && !publishes(old, port))
 }
 
 /// Whether a container publishes this port, to at least the same clients.
 fn publishes(runtime: &Runtime, port: &PublishedPort) -> bool {
-    runtime.ports.iter().any(|existing| {
+    runtime.network.ports.iter().any(|existing| {
         let is_same_port = existing.target == port.target || existing.published == port.published;
         is_same_port && existing.is_udp == port.is_udp && existing.scope >= port.scope
     })
@@ -378,7 +388,7 @@ fn shown_image(image: &MappedText, sources: &Sources) -> ComparedValue {
 /// The change of a container's image. If `has_new_version`, a change of only the tag is left out, because the change of
 /// the version already reports it.
 pub(super) fn image_change(old: Side<'_>, new: Side<'_>, has_new_version: bool) -> Option<Change> {
-    let (before, after) = old.0.image_name.as_ref().zip(new.0.image_name.as_ref())?;
+    let (before, after) = old.0.image.name.as_ref().zip(new.0.image.name.as_ref())?;
     // For an unknown chart, the image is a guess from the values, which are compared separately. So is `latest` for a chart
     // whose version we do not know.
     let is_guess = |image: &MappedText, (runtime, sources): Side<'_>| {
@@ -443,8 +453,8 @@ fn declared_name(project: &ProjectName, sources: &Sources) -> ComparedValue {
 
 /// A change of the name of a Compose project, which gives it new volumes.
 pub(super) fn project_change(old: Side<'_>, new: Side<'_>) -> Option<Change> {
-    let before = old.0.project.as_ref()?;
-    let after = new.0.project.as_ref()?;
+    let before = old.0.placement.project.as_ref()?;
+    let after = new.0.placement.project.as_ref()?;
     // Two versions of a file are often kept in different directories, so two directory names are not compared.
     let has_declared_name = before.declared.is_some() || after.declared.is_some();
     if !has_declared_name || effective_name(before) == effective_name(after) {

@@ -8,6 +8,7 @@ mod urls;
 
 use cachewright_diagnostic::{Diagnostic, Fact, Facts, Span};
 use cachewright_model::access::{Reachability, node_reachability, refuses_other_hosts};
+use cachewright_model::failover::{ObstacleKind, ObstacleRule, client_losses};
 use cachewright_model::links::{Link, LinkEnd, LinkKind};
 use cachewright_model::runtime::Runtime;
 use cachewright_model::{Fleet, Node, Origin, Server, ServerSet, Topology, is_loopback};
@@ -18,7 +19,6 @@ use cachewright_servers::names::{
 use super::ignored_variable::{may_be_lost, password_help};
 use super::peers_locked_out::refusing_peers;
 use crate::access::{has_invalid_auth_settings, password_step};
-use crate::failover::{ObstacleKind, ObstacleRule, client_losses};
 use crate::runtime::{HostedServer, hosted_runtime};
 use crate::{Context, checks, rule};
 
@@ -146,7 +146,7 @@ fn check_container(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagno
     }
 
     // Other images may be built with another default.
-    let span = server.written_at(PROTECTED_MODE).or(server.runtime.image.map(|image| image.span))?;
+    let span = server.written_at(PROTECTED_MODE).or(server.runtime.image.known.map(|image| image.span))?;
     let title = format!(
         "{server} refuses clients outside its container: protected mode is on, and it has no password"
     );

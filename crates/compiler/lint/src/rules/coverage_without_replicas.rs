@@ -6,7 +6,7 @@ use cachewright_model::spec::Purpose;
 use cachewright_model::{ServerSet, Topology};
 use cachewright_servers::names::CLUSTER_REQUIRE_FULL_COVERAGE;
 
-use crate::failover::{FaultTolerance, fault_tolerance};
+use crate::fault_tolerance::{FaultTolerance, fault_tolerance};
 use crate::{Context, checks, rule};
 
 rule!("coverage-without-replicas", group: Topology, level: Warning, enabled: ByDefault, needs: Intent & Shards);

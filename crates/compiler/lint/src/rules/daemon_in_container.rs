@@ -15,7 +15,7 @@ fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
 
 fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     // If another command follows the server, the container runs for as long as that one does.
-    if !server.runtime.is_container() || !server.runtime.is_last_command {
+    if !server.runtime.is_container() || !server.runtime.start.is_last_command {
         return None;
     }
     let span = server.daemonize_span()?;

@@ -7,15 +7,14 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Spanned, builtin, pluralize};
-use cachewright_model::failover::{MIN_PRIMARIES, can_be_primary};
+use cachewright_model::failover::{
+    ConfiguredSet, Failover, FailureDomain, MIN_PRIMARIES, ObstacleKind, can_be_primary, failure_domains,
+    majority,
+};
 use cachewright_model::spec::Survives;
 use cachewright_model::{Fleet, ServerSet, Topology};
 
-use crate::failover::{
-    ConfiguredSet, Failover, FailureDomain, ObstacleKind, ReplicationGroupsByHost, failure_domains,
-    help_to_spread_primaries, majority, min_replicas_to_write,
-};
-use crate::nodes::sentinel_set;
+use crate::fault_tolerance::{ReplicationGroupsByHost, help_to_spread_primaries, min_replicas_to_write};
 use crate::{Context, checks, rule};
 
 rule!(builtin::DOES_NOT_SURVIVE);
@@ -129,7 +128,7 @@ impl Simulation<'_> {
     /// The first reason why the deployment stops working without this domain. `None` if it survives.
     fn find_outage(&self, groups: &ReplicationGroupsByHost) -> Option<Outage> {
         if let Topology::Sentinel { monitor, .. } = &self.deployment.topology {
-            let set = sentinel_set(self.fleet, &monitor.sentinel_set)?;
+            let set = self.fleet.whole_sentinel_set(&monitor.sentinel_set)?;
             // The quorum is not reached even without a failure, which `impossible-quorum` reports.
             if !super::impossible_quorum::is_quorum_reachable(monitor, set) {
                 return None;

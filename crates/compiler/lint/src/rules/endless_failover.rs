@@ -4,7 +4,7 @@ use cachewright_diagnostic::{Diagnostic, Help, Spanned};
 use cachewright_model::{Monitor, ServerSet};
 use cachewright_servers::names::{FAILOVER_TIMEOUT, PARALLEL_SYNCS};
 
-use crate::failover::{monitored_deployments, sentinel_suggestion};
+use crate::fault_tolerance::{monitored_deployments, sentinel_suggestion};
 use crate::{Context, checks, rule};
 
 rule!("endless-failover", group: Topology, level: Warning, enabled: ByDefault, needs: Settings | Roles);

@@ -36,7 +36,8 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
     let dir = server.data_dir()?;
     let is_mounted = is_data_dir_mounted(server) || is_data_file_mounted(runtime, &config, &dir);
     // Other rules report a missing directory and a configuration file that is never read. Either may be the cause.
-    let has_other_finding = !runtime.missing_dirs.is_empty() || !runtime.unused_config_files.is_empty();
+    let has_other_finding =
+        !runtime.files.missing_dirs.is_empty() || !runtime.files.unused_config_files.is_empty();
     if !runtime.is_container() || is_mounted || has_other_finding || !config.persists()? {
         return None;
     }
@@ -44,7 +45,7 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
     // Nothing can be mounted at the root, so there the server has to move instead.
     let is_root = dir.parent().is_none();
     let dir = dir.display();
-    let volume = runtime.mounts.iter().find(|mount| is_for_data(mount, runtime, &config));
+    let volume = runtime.files.mounts.iter().find(|mount| is_for_data(mount, runtime, &config));
     let (diagnostic, target) = if let Some(volume) = volume {
         let title =
             format!("{server} saves its data in {dir}, but its volume is at {}", volume.path.display());
@@ -67,10 +68,10 @@ fn is_data_dir_mounted(server: &HostedServer<'_>) -> bool {
         // The anonymous volume of an image is lost with its container.
         // Such a mount has the span of the image, and was not chosen by the user.
         Some(mount) if runtime.platform.capabilities().creates_image_volumes => {
-            runtime.image.is_none_or(|image| image.span != mount.span)
+            runtime.image.known.is_none_or(|image| image.span != mount.span)
         }
         Some(_) => true,
-        None => runtime.read_only_root.is_some(),
+        None => runtime.files.read_only_root.is_some(),
     }
 }
 
@@ -81,6 +82,7 @@ fn is_data_file_mounted(runtime: &Runtime, config: &ServerConfig, dir: &Path) ->
         return false;
     }
     runtime
+        .files
         .mounts
         .iter()
         .filter(|mount| mount.path.starts_with(dir))
@@ -91,7 +93,7 @@ fn is_data_file_mounted(runtime: &Runtime, config: &ServerConfig, dir: &Path) ->
 /// Guesses from its path whether a volume was meant for the server's data.
 fn is_for_data(mount: &Mount, runtime: &Runtime, config: &ServerConfig) -> bool {
     let files = OTHER_FILES.iter().filter_map(|name| config.text(name)).map(Path::new);
-    let mut files = files.chain(runtime.config_file.iter().map(|file| file.as_path()));
+    let mut files = files.chain(runtime.files.config_file.iter().map(|file| file.as_path()));
     let path = &mount.path;
     let looks_like_data = path.starts_with("/var/lib")
         || path.ends_with("bitnami")
@@ -110,7 +112,7 @@ fn is_for_data(mount: &Mount, runtime: &Runtime, config: &ServerConfig) -> bool 
 /// points, and the cluster tutorial has `appendonly yes`, so those do not count. Neither do replicas, which sync again.
 fn requested_persistence(server: &HostedServer<'_>, config: &ServerConfig) -> Option<Span> {
     let is_standalone = config.bool_equals(CLUSTER_ENABLED, false) && server.is_unset(REPLICAOF);
-    if !is_standalone || server.runtime.is_in_disposable_stack {
+    if !is_standalone || server.runtime.placement.is_in_disposable_stack {
         return None;
     }
     if config.bool_equals(APPENDONLY, true)
@@ -119,6 +121,6 @@ fn requested_persistence(server: &HostedServer<'_>, config: &ServerConfig) -> Op
         return Some(span);
     }
     // Without a configuration file, `save` can only come from the command line, where it is deliberate.
-    let is_chosen = config.saves_snapshots() == Some(true) && server.runtime.config_file.is_none();
+    let is_chosen = config.saves_snapshots() == Some(true) && server.runtime.files.config_file.is_none();
     if is_chosen { server.written_at(SAVE) } else { None }
 }

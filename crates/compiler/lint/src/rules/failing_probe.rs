@@ -41,7 +41,7 @@ fn mismatch(probe: &Probe, listeners: Listeners, runtime: &Runtime) -> Option<(S
     if !listeners.contains(port) {
         // Another process on the same network may listen on that port.
         let may_be_for_exporter =
-            !runtime.sidecars.is_empty() && matches!(probe.action, ProbeAction::Http { .. });
+            !runtime.placement.sidecars.is_empty() && matches!(probe.action, ProbeAction::Http { .. });
         if !runtime.is_alone_on_network() || may_be_for_exporter {
             return None;
         }

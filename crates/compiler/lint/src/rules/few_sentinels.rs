@@ -1,6 +1,6 @@
 //! Detects fewer than three sentinels, which cannot fail over while one of them is down.
 
-use crate::failover::{
+use crate::fault_tolerance::{
     FaultTolerance, MIN_SENTINELS, fault_tolerance, monitored_deployments, sentinel_count,
     sentinel_hosts_span,
 };

@@ -1,8 +1,9 @@
 //! Detects a quorum above the majority of sentinels, which tolerates fewer failures and is no safer.
 
 use cachewright_diagnostic::pluralize;
+use cachewright_model::failover::majority;
 
-use crate::failover::{MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span};
+use crate::fault_tolerance::{MIN_SENTINELS, monitored_deployments, sentinel_count, sentinel_hosts_span};
 use crate::{Context, checks, rule};
 
 rule!("high-quorum", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);

@@ -61,7 +61,7 @@ fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
 fn ignored_variables<'m>(
     server: &HostedServer<'m>,
 ) -> impl Iterator<Item = (&'m Spanned<String>, Option<&'static str>)> {
-    server.runtime.unused_variables.iter().filter_map(|variable| {
+    server.runtime.start.unused_variables.iter().filter_map(|variable| {
         // The variables are not meant for sentinels or memcached.
         server.redis()?;
         let suffix = variable.strip_prefix("REDIS_").or_else(|| variable.strip_prefix("VALKEY_"))?;
@@ -70,7 +70,7 @@ fn ignored_variables<'m>(
             Some(REQUIREPASS) => server.requires_login() == Some(false),
             // A `flags_variable` means that the image's own script starts the server. A primary then often has the same
             // variables as its replicas, and the script rightly ignores this one.
-            Some(REPLICAOF) if server.runtime.flags_variable.is_some() => false,
+            Some(REPLICAOF) if server.runtime.image.flags_variable.is_some() => false,
             Some(directive) => server.is_unset(directive),
             None => true,
         };
@@ -88,21 +88,23 @@ pub(super) fn ignored_password<'m>(server: &HostedServer<'m>) -> Option<&'m Span
 /// Whether a directive may be in a variable or file that never reaches the server, so that it only seems
 /// to be unset. Other rules use this to avoid reporting a consequence of that mistake.
 pub(super) fn may_be_lost(server: &HostedServer<'_>, name: &str) -> bool {
-    !server.runtime.unused_config_files.is_empty()
+    !server.runtime.files.unused_config_files.is_empty()
         || ignored_variables(server).any(|(_, directive)| directive.is_none_or(|directive| directive == name))
 }
 
 /// Help text on how to give this server a password, in the place that its settings come from.
 pub(super) fn password_help(server: &HostedServer<'_>) -> String {
-    let variable = server.runtime.image.and_then(|image| image.value.password_variable.as_ref());
-    let step = match (server.kind(), server.runtime.flags_variable, variable) {
+    let variable = server.runtime.image.known.and_then(|image| image.value.password_variable.as_ref());
+    let step = match (server.kind(), server.runtime.image.flags_variable, variable) {
         (NodeKind::Memcached, ..) => "turn on SASL or `--auth-file`".to_owned(),
-        _ if server.runtime.declares_default_user => "set it in the ACL rules of `user default`".to_owned(),
+        _ if server.runtime.start.declares_default_user => {
+            "set it in the ACL rules of `user default`".to_owned()
+        }
         // The image's own script starts the server, and reads a variable for the password or for extra flags.
         (_, Some(_), Some(variable)) => format!("set `{variable}`"),
         (_, Some(flags), None) => format!("pass it with `--requirepass` in `{flags}`"),
         // `is_managed` means that an operator or a chart creates the pod.
-        _ if server.runtime.config_file.is_some() || server.runtime.is_managed => {
+        _ if server.runtime.files.config_file.is_some() || server.runtime.is_managed => {
             "set `requirepass`".to_owned()
         }
         _ => "pass it with `--requirepass` in the command".to_owned(),

@@ -1,8 +1,9 @@
 //! Detects a quorum below 1 or above the number of sentinels.
 
+use cachewright_model::failover::majority;
 use cachewright_model::{Monitor, ServerSet, Topology};
 
-use crate::failover::{majority, sentinel_count, sentinel_hosts_span};
+use crate::fault_tolerance::{sentinel_count, sentinel_hosts_span};
 use crate::{Context, checks, rule};
 
 rule!("impossible-quorum", group: Topology, level: Error, enabled: Always, needs: Roles);

@@ -5,7 +5,7 @@ use cachewright_model::runtime::{NetworkMode, PortScope};
 use cachewright_model::{Fleet, Node, ServerSet, Topology};
 use cachewright_servers::names::MIN_REPLICAS_TO_WRITE;
 
-use crate::failover::{min_replicas_to_write, possible_primaries, requires_replicas_to_write};
+use crate::fault_tolerance::{min_replicas_to_write, possible_primaries, requires_replicas_to_write};
 use crate::{Context, checks, rule};
 
 rule!("impossible-writes", group: Topology, level: Error, enabled: ByDefault, needs: Replicas);
@@ -65,8 +65,8 @@ fn check_deployment(cx: &Context<'_>, set: &ServerSet) -> Diagnostics {
 fn is_reachable_from_other_hosts(fleet: &Fleet<'_>, node: &Node) -> bool {
     let peers = fleet.peers.iter().filter(|peer| peer.name.span == node.span);
     peers.filter_map(|peer| peer.runtime()).any(|runtime| {
-        runtime.network.is_some_and(|network| network.value == NetworkMode::Host)
-            || runtime.ports.iter().any(|port| port.scope >= PortScope::Restricted)
+        runtime.network.mode.is_some_and(|network| network.value == NetworkMode::Host)
+            || runtime.network.ports.iter().any(|port| port.scope >= PortScope::Restricted)
     })
 }
 

@@ -18,19 +18,20 @@ fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
 fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let runtime = server.runtime;
     let copies = runtime
+        .placement
         .replicas
         .filter(|copies| copies.value > 1 && !runtime.is_managed && !runtime.is_partly_read)?;
     if server.set.is_memcached() {
         // Clients of memcached spread their keys over all addresses of a name, so only a single address is a fault.
         let help = "set `clusterIP: None` in its Service, and give clients the address of each pod";
-        return runtime.has_only_shared_addresses.then(|| finding(cx, server, copies).help(help));
+        return runtime.network.has_only_shared_addresses.then(|| finding(cx, server, copies).help(help));
     }
-    let has_one_name = match runtime.workload.map(|workload| workload.value) {
+    let has_one_name = match runtime.placement.workload.map(|workload| workload.value) {
         Some(Workload::Deployment | Workload::ReplicaSet | Workload::ReplicationController) => {
             server.published_port().is_some()
         }
         // With a headless Service, the pods of a StatefulSet have their own names, so clients can shard over them.
-        _ => runtime.is_on_one_machine() || runtime.has_only_shared_addresses,
+        _ => runtime.is_on_one_machine() || runtime.network.has_only_shared_addresses,
     };
     let is_standalone = server.redis()?.bool_equals(CLUSTER_ENABLED, false) && server.is_unset(REPLICAOF);
     if !has_one_name || !is_standalone || super::ignored_variable::may_be_lost(server, REPLICAOF) {

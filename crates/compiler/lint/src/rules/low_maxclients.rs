@@ -4,7 +4,7 @@ use cachewright_diagnostic::Span;
 use cachewright_model::{Fleet, Server, ServerSet, Topology};
 use cachewright_servers::names::MAXCLIENTS;
 
-use crate::nodes::{describe_nodes, group_by_span, replica_sets, sentinel_set};
+use crate::nodes::{describe_nodes, group_by_span, replica_sets};
 use crate::{Context, checks, rule};
 
 rule!("low-maxclients", group: Operations, level: Error, enabled: ByDefault, needs: Replicas);
@@ -46,7 +46,7 @@ fn peer_connections(fleet: &Fleet<'_>, set: &ServerSet) -> Option<(u64, &'static
     let replicas = replica_sets(set).iter().map(|group| group.len().saturating_sub(1)).max()?;
     let (others, description) = match &set.topology {
         Topology::Sentinel { monitor, .. } => (
-            CONNECTIONS_PER_SENTINEL * sentinel_set(fleet, &monitor.sentinel_set.value)?.nodes.len(),
+            CONNECTIONS_PER_SENTINEL * fleet.whole_sentinel_set(&monitor.sentinel_set.value)?.nodes.len(),
             "replicas and sentinels",
         ),
         Topology::Cluster { .. } => (0, "the cluster's own nodes"),

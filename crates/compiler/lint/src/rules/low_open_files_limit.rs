@@ -112,7 +112,7 @@ fn check_system_limit(cx: &Context<'_>, machines: &ServersByMachine<'_>, host: H
 
 /// Reports an existing server whose container or systemd unit has too low a limit.
 fn check_runtime(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let limit = server.runtime.open_files_limit?;
+    let limit = server.runtime.limits.open_files?;
     let (option, needed) = match server.directives() {
         None => (CONN_LIMIT, server.effective_number(CONN_LIMIT)?.into()),
         Some(config) => (MAXCLIENTS, config.number(MAXCLIENTS)? + i128::from(Service::RESERVED_FDS)),

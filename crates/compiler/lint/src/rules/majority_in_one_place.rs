@@ -7,16 +7,17 @@
 
 use cachewright_diagnostic::{Diagnostic, Fact, Span};
 use cachewright_model::access::{Reachability, address_reachability};
-use cachewright_model::failover::{MIN_PRIMARIES, can_be_primary};
+use cachewright_model::failover::{
+    ConfiguredSet, Failover, FailureDomain, MIN_PRIMARIES, ObstacleKind, can_be_primary, failure_domains,
+    majority,
+};
 use cachewright_model::spec::Survives;
 use cachewright_model::{Fleet, ServerSet, Topology};
 
-use crate::failover::{
-    ConfiguredSet, Failover, FailureDomain, FaultTolerance, MIN_SENTINELS, ObstacleKind,
-    ReplicationGroupsByHost, failure_domains, fault_tolerance, help_to_spread_primaries, majority,
+use crate::fault_tolerance::{
+    FaultTolerance, MIN_SENTINELS, ReplicationGroupsByHost, fault_tolerance, help_to_spread_primaries,
     sentinel_hosts_span,
 };
-use crate::nodes::sentinel_set;
 use crate::{Context, checks, rule};
 
 rule!("majority-in-one-place", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);
@@ -69,7 +70,7 @@ fn check_domains(
     let domains = failure_domains(cx.fleet, deployment, kind);
     match &deployment.topology {
         Topology::Sentinel { monitor, .. } => {
-            let sentinels = sentinel_set(cx.fleet, &monitor.sentinel_set)?;
+            let sentinels = cx.fleet.whole_sentinel_set(&monitor.sentinel_set)?;
             domains
                 .iter()
                 .find_map(|domain| check_sentinels(cx, deployment, sentinels, domain, kind, tolerance))

@@ -106,7 +106,7 @@ pub(super) fn machine_diagnostic(
 }
 
 fn check_runtime(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
-    if server.max_memory()?.value <= server.runtime.memory_limit?.value {
+    if server.max_memory()?.value <= server.runtime.limits.memory?.value {
         return None;
     }
     limit_diagnostic(cx, server, "but it is killed at its memory limit of")
@@ -119,7 +119,7 @@ pub(super) fn limit_diagnostic(
     server: &HostedServer<'_>,
     relation: &str,
 ) -> Option<Diagnostic> {
-    let limit = server.runtime.memory_limit?;
+    let limit = server.runtime.limits.memory?;
     let max_memory = server.max_memory()?;
     let allowed = format_size_rounded(limit.value);
     let data = format_size_rounded(max_memory.value);
@@ -149,7 +149,7 @@ pub(super) fn suggest_max_memory(
 
 /// Says where a memory limit comes from if the user has not written it.
 pub(super) fn note_default_limit(diagnostic: Diagnostic, runtime: &Runtime) -> Diagnostic {
-    match &runtime.memory_limit_field {
+    match &runtime.limits.memory_field {
         Some(field) => diagnostic
             .note(format!("the memory limit is the chart's default: its value `{field}` sets another")),
         None => diagnostic,

@@ -13,8 +13,8 @@ fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
 }
 
 fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let dropped = server.runtime.root_without_setuid?;
-    let image = server.runtime.image?;
+    let dropped = server.runtime.image.root_without_setuid?;
+    let image = server.runtime.image.known?;
     let version = server.directives()?.target.versions.last;
     if !image.leaves_root || image.stays_root_without_capabilities_since.is_some_and(|since| version >= since)
     {

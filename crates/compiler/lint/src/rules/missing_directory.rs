@@ -9,7 +9,7 @@ rule!("missing-directory", group: Operations, level: Error, enabled: ByDefault, 
 checks!(Hosted(check));
 
 fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
-    for (directive, dir) in &server.runtime.missing_dirs {
+    for (directive, dir) in &server.runtime.files.missing_dirs {
         let Some(config) = server.directives().filter(|config| config.text(directive).is_some()) else {
             continue;
         };

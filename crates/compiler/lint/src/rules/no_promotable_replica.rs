@@ -4,11 +4,11 @@
 //! which the old primary is a replica.
 
 use cachewright_diagnostic::{Diagnostic, quoted_list};
-use cachewright_model::failover::can_be_promoted;
+use cachewright_model::failover::{ConfiguredSet, Failover, ObstacleKind, ObstacleRule, can_be_promoted};
 use cachewright_model::{Node, ServerSet, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};
 
-use crate::failover::{ConfiguredSet, Failover, FaultTolerance, ObstacleKind, ObstacleRule, fault_tolerance};
+use crate::fault_tolerance::{FaultTolerance, fault_tolerance};
 use crate::{Context, checks, rule};
 
 rule!("no-promotable-replica", group: Topology, level: Warning, enabled: ByDefault, needs: Roles, tag: Disruptive);

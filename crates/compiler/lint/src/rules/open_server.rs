@@ -200,7 +200,7 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<PublicEntry> {
     if !is_unprotected || server.requires_login()? || server.loopback_bind().is_some() {
         return None;
     }
-    if let Some(network) = server.runtime.network.filter(|network| network.value == NetworkMode::Host) {
+    if let Some(network) = server.runtime.network.mode.filter(|network| network.value == NetworkMode::Host) {
         if listeners.plain.is_none() && listeners.tls.is_none() {
             return None;
         }
@@ -233,7 +233,7 @@ pub(super) fn public_entry(server: &HostedServer<'_>) -> Option<PublicEntry> {
 /// Reports an existing container that is open to other hosts, or else one whose passwords keep no client out.
 fn check_container(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     // `unset-variable` reports the cause.
-    if server.runtime.has_unset_password {
+    if server.runtime.start.has_unset_password {
         return None;
     }
     let Some(PublicEntry { span: entry, label, remedy }) = public_entry(server) else {
@@ -247,7 +247,7 @@ fn check_container(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagno
         None => cx.finding(entry, title).label(label),
     };
     // The note on firewalls is about published ports, so it does not apply to the host's network.
-    if server.runtime.network.is_none() {
+    if server.runtime.network.mode.is_none() {
         diagnostic.notes.extend(server.runtime.platform.advice().firewall.clone());
     }
     Some(
@@ -262,7 +262,8 @@ fn check_container(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagno
 fn check_unused_passwords(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     server.redis()?;
     let deployment = server.set;
-    let is_cut_off = server.runtime.network.is_some_and(|network| network.value == NetworkMode::Disabled);
+    let is_cut_off =
+        server.runtime.network.mode.is_some_and(|network| network.value == NetworkMode::Disabled);
     if is_cut_off || has_invalid_auth_settings(deployment) || server.loopback_bind().is_some() {
         return None;
     }

@@ -54,8 +54,8 @@ fn check(cx: &Context<'_>) {
 /// Whether the server is in a container that has its own network and publishes no UDP port to other hosts.
 fn keeps_udp_private(runtime: &Runtime) -> bool {
     runtime.is_container()
-        && runtime.network.is_none_or(|network| network.value != NetworkMode::Host)
-        && !runtime.ports.iter().any(|port| port.is_udp && port.scope >= PortScope::Restricted)
+        && runtime.network.mode.is_none_or(|network| network.value != NetworkMode::Host)
+        && !runtime.network.ports.iter().any(|port| port.is_udp && port.scope >= PortScope::Restricted)
 }
 
 #[cfg(test)]

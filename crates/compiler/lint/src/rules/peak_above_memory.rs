@@ -86,7 +86,7 @@ fn deployments_without_write_rate<'m>(footprint: &Footprint<'m>) -> Vec<&'m str>
 
 /// Only counts what every full server needs, because the write rate is unknown.
 fn check_runtime(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let limit = server.runtime.memory_limit?.value;
+    let limit = server.runtime.limits.memory?.value;
     let data = server.max_memory()?.value;
     // Only memcached has no config.
     let overhead = if server.directives().is_some() {

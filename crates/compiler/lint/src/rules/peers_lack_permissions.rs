@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Level, Span, Spanned};
 use cachewright_model::access::{Authentication, HELLO_CHANNEL, authentication, has_unmanaged_users};
+use cachewright_model::failover::{ObstacleKind, ObstacleRule, PeerCommand, PeerTask};
 use cachewright_model::links::{Link, LinkKind, PeerCredentials};
 use cachewright_model::users::{DEFAULT_USER, Permissions};
 use cachewright_model::{Fleet, ServerSet, User};
@@ -17,7 +18,6 @@ use cachewright_servers::text::acl::AclRule;
 
 use super::overridden_acl_rule;
 use crate::access::{abbreviated_quoted_list, format_acl_rule, has_invalid_users};
-use crate::failover::{ObstacleKind, ObstacleRule, PeerCommand, PeerTask};
 use crate::{Context, checks, rule};
 
 rule!("peers-lack-permissions", group: Security, level: Error, enabled: ByDefault, needs: Links);

@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Fact, Facts, Level, Rule, Span};
 use cachewright_model::access::{Authentication, authentication, default_user, refuses_other_hosts};
+use cachewright_model::failover::{ObstacleKind, ObstacleRule};
 use cachewright_model::links::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Fleet, Origin, Topology};
 use cachewright_servers::names::{MASTERAUTH, PROTECTED_MODE, REQUIREPASS};
 
 use crate::access::has_invalid_auth_settings;
-use crate::failover::{ObstacleKind, ObstacleRule};
 use crate::{Context, checks, rule};
 
 rule!("peers-locked-out", group: Security, level: Error, enabled: ByDefault, needs: Links);
@@ -121,7 +121,7 @@ fn refusal(fleet: &Fleet<'_>, link: &Link<'_>) -> Option<Refusal> {
     let server = link.server.peer()?;
     // Someone else's image may be built with another default.
     let has_custom_image =
-        server.runtime().is_some_and(|runtime| runtime.is_container() && runtime.image.is_none());
+        server.runtime().is_some_and(|runtime| runtime.is_container() && runtime.image.known.is_none());
     let has_known_default = server.knowledge.known.includes(Facts::of(&[Fact::ProtectedMode, Fact::Version]));
     (has_known_default && !has_custom_image).then_some(Refusal::ByDefault)
 }
@@ -225,7 +225,7 @@ fn missing_password(link: &Link<'_>, cause: Span) -> Diagnostic {
 
 /// The directive or variable with the password that the client sends.
 fn password_directive(link: &Link<'_>) -> String {
-    let variable = link.client.runtime().and_then(|runtime| runtime.primary_password_variable);
+    let variable = link.client.runtime().and_then(|runtime| runtime.image.primary_password_variable);
     match (link.kind, variable) {
         (LinkKind::Voting { .. } | LinkKind::LikelyVoting, _) => "sentinel sentinel-pass".to_owned(),
         (LinkKind::Replication | LinkKind::Monitoring(_), Some(variable)) => variable.to_owned(),

@@ -87,10 +87,10 @@ fn check_published(cx: &Context<'_>) {
     for peer in cx.fleet.peers.iter().filter(|peer| peer.has_own_network()) {
         let Some(runtime) = &peer.runtime() else { continue };
         // Containers that may run on different machines, or not at the same time, need not clash.
-        if !runtime.is_on_one_machine() || runtime.may_run_apart {
+        if !runtime.is_on_one_machine() || runtime.placement.may_run_apart {
             continue;
         }
-        for port in runtime.ports.iter().filter(|port| port.scope != PortScope::Unknown) {
+        for port in runtime.network.ports.iter().filter(|port| port.scope != PortScope::Unknown) {
             let Some(number) = port.published else { continue };
             let earlier = claims.entry((peer.endpoint.project, port.is_udp, number)).or_default();
             // Two specific addresses may differ, but all interfaces include each of them.
@@ -233,7 +233,7 @@ fn may_avoid_clash(peer: &Peer) -> bool {
     match peer.network() {
         // Flags may override a file.
         Network::Unknown => true,
-        Network::DockerHost => peer.runtime().is_some_and(|runtime| runtime.may_run_apart),
+        Network::DockerHost => peer.runtime().is_some_and(|runtime| runtime.placement.may_run_apart),
         _ => false,
     }
 }

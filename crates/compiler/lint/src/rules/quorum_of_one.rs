@@ -1,8 +1,9 @@
 //! Detects a Sentinel quorum of 1, with which one sentinel's network problem fails over a healthy primary.
 
 use cachewright_diagnostic::pluralize;
+use cachewright_model::failover::majority;
 
-use crate::failover::{MIN_SENTINELS, majority, monitored_deployments, sentinel_count, sentinel_hosts_span};
+use crate::fault_tolerance::{MIN_SENTINELS, monitored_deployments, sentinel_count, sentinel_hosts_span};
 use crate::{Context, checks, rule};
 
 rule!("quorum-of-one", group: Topology, level: Warning, enabled: ByDefault, needs: Roles);

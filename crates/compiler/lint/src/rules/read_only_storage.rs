@@ -28,7 +28,7 @@ fn check_sentinel_file(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Di
     if !server.set.is_sentinel() {
         return None;
     }
-    let file = server.runtime.config_file.as_ref()?;
+    let file = server.runtime.files.config_file.as_ref()?;
     let title =
         format!("{server} does not start: a sentinel must write to {}, which is read-only", file.display());
     let diagnostic = if_read_only(cx, server.runtime, file, title)
@@ -94,11 +94,12 @@ fn if_read_only(cx: &Context<'_>, runtime: &Runtime, path: &Path, title: String)
         let level = if runtime.is_container() { RULE.level } else { Level::Warning };
         return Some(Diagnostic { level, ..cx.finding(mount.span, title) });
     }
-    let root = runtime.read_only_root?;
+    let root = runtime.files.read_only_root?;
     // Kubernetes leaves an image's `VOLUME` to the container runtime, and containerd makes it writable.
     let may_be_volume = runtime.is_container()
         && !runtime.platform.capabilities().creates_image_volumes
-        && (runtime.image.is_none() || runtime.image_volume().is_some_and(|volume| path.starts_with(volume)));
+        && (runtime.image.known.is_none()
+            || runtime.image_volume().is_some_and(|volume| path.starts_with(volume)));
     // `/dev` and `/proc` are file systems of their own.
     let is_on_root =
         path.has_root() && !path.starts_with("/dev") && !path.starts_with("/proc") && !may_be_volume;

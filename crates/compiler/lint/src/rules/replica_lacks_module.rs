@@ -30,7 +30,7 @@ fn check(cx: &Context<'_>) {
         if !reported.insert(span) {
             continue;
         }
-        let is_in_image = primary.runtime().is_some_and(|runtime| runtime.image.is_some())
+        let is_in_image = primary.runtime().is_some_and(|runtime| runtime.image.known.is_some())
             && primary.config.span(LOADMODULE).is_none();
         let help = if is_in_image {
             "give both the same image, and start both the same way: an image only loads its modules if its own script starts the server"

@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Fact, Level, Span, quoted_list};
+use cachewright_model::failover::{ObstacleKind, ObstacleRule, PeerTask};
 use cachewright_model::links::{Link, LinkEnd, LinkKind};
 use cachewright_model::{Monitor, ServerConfig};
 use cachewright_servers::names::RENAME_COMMAND;
 use cachewright_servers::value::Value;
 
-use crate::failover::{ObstacleKind, ObstacleRule, PeerTask};
 use crate::nodes::is_set_anywhere;
 use crate::{Context, checks, rule};
 

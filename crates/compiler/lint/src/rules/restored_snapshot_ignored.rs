@@ -20,7 +20,7 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
     let dir = server.data_dir()?;
     let find_placed = |name: &str| {
         let path = dir.join(Path::new(name));
-        server.runtime.placed_files.iter().find(|file| file.starts_with(&path))
+        server.runtime.files.placed_files.iter().find(|file| file.starts_with(&path))
     };
     let name = config.text(DBFILENAME)?;
     let snapshot = find_placed(name)?;

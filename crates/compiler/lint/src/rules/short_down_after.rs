@@ -4,7 +4,7 @@ use cachewright_diagnostic::{Diagnostic, Help, Span, Spanned, Suggestion};
 use cachewright_model::Monitor;
 use cachewright_servers::names::{CLUSTER_NODE_TIMEOUT, DOWN_AFTER_MILLISECONDS};
 
-use crate::failover::{monitored_deployments, sentinel_suggestion};
+use crate::fault_tolerance::{monitored_deployments, sentinel_suggestion};
 use crate::{Context, checks, rule};
 
 rule!("short-down-after", group: Topology, level: Warning, enabled: ByDefault, needs: Settings | Roles);

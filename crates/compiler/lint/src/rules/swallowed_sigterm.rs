@@ -18,9 +18,9 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
     if !server.runtime.is_container() {
         return None;
     }
-    let command = server.runtime.shell_parent?;
+    let command = server.runtime.start.shell_parent?;
     let config = server.redis().filter(|config| config.persists() == Some(true))?;
-    let is_main_process = server.runtime.is_last_command && server.daemonize_span().is_none();
+    let is_main_process = server.runtime.start.is_last_command && server.daemonize_span().is_none();
     if !is_main_process || server.data_mount()?.storage != Storage::Persistent {
         return None;
     }

@@ -39,7 +39,7 @@ fn check(cx: &Context<'_>) {
 fn check_container_limit(cx: &Context<'_>, link: &Link<'_>) -> Option<Diagnostic> {
     // In a replication link, the client is the replica and the server is its primary.
     let runtime = link.client.runtime()?;
-    let limit = runtime.memory_limit?;
+    let limit = runtime.limits.memory?;
     let data = link.server.config.bytes(MAXMEMORY)?;
     // `memory-overcommitted` reports a limit below the replica's own `maxmemory`.
     let is_reported = link.client.config.bytes(MAXMEMORY).is_some_and(|own| own > limit.value);

@@ -13,7 +13,7 @@ fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
 }
 
 fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let (first, others) = server.runtime.unexpanded_passwords.split_first()?;
+    let (first, others) = server.runtime.start.unexpanded_passwords.split_first()?;
     let title =
         format!("a password of {server} is the name of a variable, not its value: nothing expands it here");
     let help = server.runtime.platform.advice().expand_variable.as_deref()?;

@@ -17,17 +17,17 @@ fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
 }
 
 fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
-    if server.runtime.is_container() || !server.runtime.is_last_command {
+    if server.runtime.is_container() || !server.runtime.start.is_last_command {
         return None;
     }
-    let mut diagnostic = match server.runtime.unit_type {
+    let mut diagnostic = match server.runtime.start.unit_type {
         None | Some(Spanned { value: UnitType::Simple, .. }) => check_simple(cx, server),
         Some(Spanned { value: UnitType::Forking, span }) => check_forking(cx, server, span),
         Some(Spanned { value: UnitType::Notify, span }) => check_notify(cx, server, span),
         Some(_) => None,
     }?;
     if let Some(unit_type) =
-        server.runtime.unit_type.filter(|declared| diagnostic.span() != Some(declared.span))
+        server.runtime.start.unit_type.filter(|declared| diagnostic.span() != Some(declared.span))
     {
         diagnostic = diagnostic.related(unit_type.span, "the type of the unit");
     }

@@ -104,7 +104,7 @@ fn check_runtime(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnost
         return None;
     }
     let policy_span = eviction_policy(server).and(server.written_at(MAXMEMORY_POLICY));
-    let Some(limit) = server.runtime.memory_limit else {
+    let Some(limit) = server.runtime.limits.memory else {
         // Without a memory limit, only a policy calls for `maxmemory`. An explicit `maxmemory 0` counts as deliberate.
         if policy_span.is_none() || !server.is_unset(MAXMEMORY) {
             return None;

@@ -95,7 +95,9 @@ fn check_restarts(cx: &Context<'_>) {
     }
     for links in by_primary.values() {
         let primary = links[0].server;
-        let Some(restart) = primary.runtime().and_then(|runtime| runtime.auto_restart) else { continue };
+        let Some(restart) = primary.runtime().and_then(|runtime| runtime.start.auto_restart) else {
+            continue;
+        };
         let config = primary.config;
         let is_replica = primary.peer().is_some_and(|peer| peer.replicaof().is_some());
         // `check_deployment` reports it if a replica saves.
@@ -124,7 +126,7 @@ fn check_restarts(cx: &Context<'_>) {
 }
 
 fn has_disk(runtime: &Runtime) -> bool {
-    runtime.mounts.iter().any(|mount| mount.storage == Storage::Persistent)
+    runtime.files.mounts.iter().any(|mount| mount.storage == Storage::Persistent)
 }
 
 /// A pod that moves to another node starts without the files of its `emptyDir`.
@@ -132,7 +134,7 @@ fn loses_its_files(runtime: &Runtime) -> bool {
     let may_last = |storage| matches!(storage, Storage::Persistent | Storage::Unknown);
     runtime.platform.has_pods()
         && runtime.has_known_mounts()
-        && !runtime.mounts.iter().any(|mount| may_last(mount.storage))
+        && !runtime.files.mounts.iter().any(|mount| may_last(mount.storage))
 }
 
 /// Whether a replica can be promoted automatically.

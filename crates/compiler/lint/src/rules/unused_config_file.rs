@@ -17,8 +17,8 @@ fn check(cx: &Context<'_>) {
 }
 
 fn check_modules(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
-    let command = server.runtime.command_without_modules?;
-    let image = server.runtime.image?.value;
+    let command = server.runtime.image.command_without_modules?;
+    let image = server.runtime.image.known?.value;
     let help = match &image.flags_variable {
         Some(flags) => format!("remove the command, and put its options into the variable `{flags}`"),
         None => "keep the entrypoint of the image".to_owned(),
@@ -33,8 +33,8 @@ fn check_modules(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnost
 
 fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnostic> {
     let runtime = server.runtime;
-    let file = runtime.unused_config_files.first()?;
-    let help = match runtime.flags_variable {
+    let file = runtime.files.unused_config_files.first()?;
+    let help = match runtime.image.flags_variable {
         _ if server.directives().is_none() => {
             "memcached has no configuration file: pass its lines as options".to_owned()
         }

@@ -18,7 +18,7 @@ fn check_spec(cx: &Context<'_>, model: &Model) {
 }
 
 fn check_hosted(cx: &Context<'_>, server: &HostedServer<'_>) {
-    if let Some(image) = server.runtime.retired_image {
+    if let Some(image) = server.runtime.image.retirement {
         check(cx, server.set, image);
     }
 }

@@ -1,13 +1,13 @@
 //! Detects a `min-replicas-to-write` equal to the number of replicas, so that losing one stops all writes.
 
 use cachewright_diagnostic::{Diagnostics, Span};
+use cachewright_model::failover::{ObstacleKind, ObstacleRule};
 use cachewright_model::{ServerSet, Topology};
 use cachewright_servers::names::MIN_REPLICAS_TO_WRITE;
 
 use super::impossible_writes::describe_replicas;
-use crate::failover::{
-    FaultTolerance, ObstacleKind, ObstacleRule, fault_tolerance, min_replicas_to_write, possible_primaries,
-    requires_replicas_to_write,
+use crate::fault_tolerance::{
+    FaultTolerance, fault_tolerance, min_replicas_to_write, possible_primaries, requires_replicas_to_write,
 };
 use crate::{Context, checks, rule};
 

@@ -177,13 +177,13 @@ fn check_name(
     address: &Spanned<Address>,
 ) -> Option<Diagnostic> {
     let runtime = client.runtime()?;
-    let names = runtime.project_hosts.as_ref()?;
+    let names = runtime.network.project_hosts.as_ref()?;
     let host = address.host.trim_end_matches('.');
     if !client.has_own_network() || !is_host(host) || host.contains(['.', ':']) {
         return None;
     }
     let is_known = names.iter().any(|name| same_host(name, host) || is_generated_from(name, host))
-        || runtime.extra_hosts.iter().any(|(name, _)| same_host(name, host));
+        || runtime.network.extra_hosts.iter().any(|(name, _)| same_host(name, host));
     // A file without a primary is meant to be used with something else.
     let has_primary = peers.iter().any(|peer| {
         peer.endpoint.project == client.endpoint.project && !peer.is_sentinel() && peer.replicaof().is_none()

@@ -24,11 +24,12 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
     // An unused file probably has the intended port.
     if !runtime.is_alone_on_network()
         || server.published_port().is_some()
-        || !runtime.unused_config_files.is_empty()
+        || !runtime.files.unused_config_files.is_empty()
     {
         return None;
     }
     let port = runtime
+        .network
         .ports
         .iter()
         .find(|port| !port.is_udp && !has_other_purpose(server, listeners, port.target))?;
@@ -53,6 +54,6 @@ fn has_other_purpose(server: &HostedServer<'_>, listeners: Listeners, port: u16)
     let may_be_cluster = server.redis().is_some_and(|config| !config.bool_equals(CLUSTER_ENABLED, false));
     let is_cluster_bus = may_be_cluster && listeners.contains(port.saturating_sub(BUS_PORT_OFFSET));
     // A Service may lead to an exporter on any port, but not on the default one of the server.
-    let is_for_sidecar = !server.runtime.sidecars.is_empty() && !DEFAULT_PORTS.contains(&port);
+    let is_for_sidecar = !server.runtime.placement.sidecars.is_empty() && !DEFAULT_PORTS.contains(&port);
     port == INSIGHT_PORT || is_cluster_bus || is_for_sidecar
 }

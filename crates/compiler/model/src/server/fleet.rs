@@ -70,6 +70,11 @@ impl<'m> Fleet<'m> {
         self.sets.iter().copied().find(|set| !set.is_sentinel() && set.name.value == name)
     }
 
+    /// Like [`Self::sentinel_set`], if all of its sentinels are known, so that they can be counted.
+    pub fn whole_sentinel_set(&self, name: &str) -> Option<&'m ServerSet> {
+        self.sentinel_set(name).filter(|set| set.all_nodes_resolved)
+    }
+
     pub fn sentinel_set(&self, name: &str) -> Option<&'m ServerSet> {
         // The sentinels come after the servers, of which they may monitor hundreds of sets.
         self.sets.iter().copied().rfind(|set| set.is_sentinel() && set.name.value == name)

@@ -9,7 +9,7 @@ use super::decode::{Decode, Decoder, report_unused_unsets};
 use super::merge::merge_into;
 use super::name_map::NameMap;
 use super::raw::{RawNode, RawTable, RawValue};
-use super::shape::{DescribeSyntax, Field, Presence, Record, Shape};
+use super::shape::{Field, Presence, Record, Shape};
 use super::unknown_key::{MAX_LISTED_KEYS, intended_key, unknown_field};
 
 /// A required key that a record lacks.

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::str::FromStr;
 
 use cachewright_diagnostic::{Span, Spanned, Syntax, escape};
+use cachewright_files::yaml::Yaml;
 use cachewright_model::{
     CacheResource, Deployment, ExistingCache, KeyEffect, Managed, OtherKey, Persistence, Property,
 };
@@ -18,7 +19,6 @@ use serde_json::json;
 use super::NAME;
 use super::database::{Database, known};
 use crate::managed::{POLICY, caches, config_commands, requested_modules};
-use crate::yaml::Yaml;
 use crate::{CacheFiles, InputFile, Reading};
 
 pub(super) const TEMPLATE: &str = "redis-enterprise.yaml.j2";

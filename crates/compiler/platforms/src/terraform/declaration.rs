@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use cachewright_diagnostic::Spanned;
+use cachewright_files::yaml::Yaml;
 use cachewright_model::{CacheResource, KeyEffect, OtherKey};
 
 use super::{MOVED, Resource, argument, reference_path};
-use crate::yaml::Yaml;
 
 /// These arguments change what Terraform does, or how a resource is labeled, but not its servers.
 const WITHOUT_EFFECT: [&str; 6] = ["depends_on", "description", "lifecycle", "tags", "tags_all", "timeouts"];

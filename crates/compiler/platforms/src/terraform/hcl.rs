@@ -4,12 +4,12 @@
 //! `.tf.json` files.
 
 use cachewright_diagnostic::MappedText;
+use cachewright_files::yaml::{Yaml, YamlValue};
 use hcl_edit::Span as _;
 use hcl_edit::expr::Expression;
 use hcl_edit::structure::{Block, BlockLabel, Body};
 
 use super::{MOVED, Resource, VARIABLE};
-use crate::yaml::{Yaml, YamlValue};
 
 /// The parser recurses at each of these, and has no limit of its own.
 const NESTING_CHARACTERS: &[u8] = b"([{?!-+*/%<>&|=";

@@ -5,10 +5,10 @@ mod declaration;
 mod hcl;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, MappedText, Span, Spanned, builtin};
+use cachewright_files::yaml::{Yaml, YamlValue};
 use serde_json::Value;
 
 pub(crate) use self::declaration::{ResourceKeys, declaration, is_created};
-use crate::yaml::{Yaml, YamlValue};
 use crate::{InputFile, Reading};
 
 /// How to check what cannot be read from Terraform files.

@@ -3,8 +3,8 @@
 //! Each check returns a [`Condition`]: `Ok` if it holds, and otherwise a [`Doubt`]. That is an obstacle which is
 //! `certain()` or only `possible()`, or `Doubt::Unseen` if the data is missing.
 
-use cachewright_lint::failover::{Condition, Doubt, Obstacle, all, whichever};
 use cachewright_live::{Address, Monitored};
+use cachewright_model::failover::{Condition, Doubt, Obstacle, all, whichever};
 use cachewright_servers::names::{CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_PREFERRED_ENDPOINT_TYPE};
 
 use crate::node::NameCheck;

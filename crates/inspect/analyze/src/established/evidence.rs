@@ -1,4 +1,4 @@
-//! Implements [`Evidence`] for running servers: the facts from which `cachewright_lint::failover` decides whether a
+//! Implements [`Evidence`] for running servers: the facts from which `cachewright_model::failover` decides whether a
 //! primary would be replaced. Each `usize` that names a node is its index in [`MeasuredSet::all`].
 //!
 //! A condition fails with a [`Doubt`]: `certain()` if it does not hold, `possible()` or `uncertain()` if that depends
@@ -15,12 +15,12 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use cachewright_diagnostic::Help;
-use cachewright_lint::failover::{
-    Condition, Doubt, Electorate, Evidence, Obstacle, ObstacleKind, PeerTask, Watch, all, certainly_fails,
-};
 use cachewright_live::{
     Address, ClusterHealth, ClusterNode, ClusterNodes, Instance, Link, ListedReplica, Monitored, Observed,
     refused_writes_once_promoted,
+};
+use cachewright_model::failover::{
+    Condition, Doubt, Electorate, Evidence, Obstacle, ObstacleKind, PeerTask, Watch, all, certainly_fails,
 };
 use cachewright_model::{NodeKind, SettingKey, Topology, sentinels_dir};
 use cachewright_servers::catalog::{self, Version};

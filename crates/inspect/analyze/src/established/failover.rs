@@ -1,14 +1,14 @@
-//! Answers "fails over": would each primary of a set be replaced if it failed? `cachewright_lint::failover` decides
+//! Answers "fails over": would each primary of a set be replaced if it failed? `cachewright_model::failover` decides
 //! that from the facts in `evidence`. This file adds obstacles that only running servers show, and builds the findings.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cachewright_diagnostic::{Diagnostic, Help, declare_rule};
-use cachewright_lint::failover::{
+use cachewright_live::Instance;
+use cachewright_model::failover::{
     Doubt, Failover, Obstacle, ObstacleKind, ObstacleRule, all, would_fail_over,
 };
-use cachewright_live::Instance;
 use cachewright_model::spec::Survives;
 use cachewright_model::{NodeKind, Topology};
 use cachewright_servers::names::{CLUSTER_REPLICA_NO_FAILOVER, REPLICA_PRIORITY};

@@ -7,11 +7,11 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Help, quoted_list};
-use cachewright_lint::failover::{
+use cachewright_live::RequestError;
+use cachewright_model::failover::{
     Condition, Doubt, Effect, Obstacle, ObstacleKind, PeerCommand, PeerTask, all, client_losses, is_client,
     whichever, works_with_keys,
 };
-use cachewright_live::RequestError;
 use cachewright_model::users::{DEFAULT_USER, User, Users};
 use cachewright_model::{ConfigValue, Setting, SettingKey};
 use cachewright_servers::catalog::{Engine, sentinel};

@@ -17,8 +17,8 @@ mod writes;
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_diagnostic::output::messages::list_nodes;
-use cachewright_lint::failover::{Condition, Doubt};
 use cachewright_model::NodeKind;
+use cachewright_model::failover::{Condition, Doubt};
 
 pub(crate) use self::access::Access;
 use self::access::Entry;

@@ -1,8 +1,8 @@
 //! Does a set take writes? The reasons against it are the findings of the rules about availability.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_lint::failover::{Condition, whichever};
 use cachewright_live::{Address, ServerState};
+use cachewright_model::failover::{Condition, whichever};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::CLUSTER_SLOT_STATS_ENABLED;
 

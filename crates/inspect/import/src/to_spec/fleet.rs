@@ -182,14 +182,15 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let pods = self.instances.iter().filter(|instance| instance.platform.has_pods());
         let namespaces: BTreeSet<&str> = pods
             .map(|pod| {
-                let stated = pod.server.runtime.as_ref().and_then(|runtime| runtime.namespace.as_deref());
+                let stated =
+                    pod.server.runtime.as_ref().and_then(|runtime| runtime.placement.namespace.as_deref());
                 stated.filter(|name| is_name(name)).unwrap_or(DEFAULT_NAMESPACE)
             })
             .collect();
         let Some(first) = namespaces.first() else { return };
         self.draft.root.set("namespace", text(first), Span::default());
         let mut runtimes = self.instances.iter().filter_map(|pod| pod.server.runtime.as_ref());
-        if runtimes.any(|runtime| runtime.is_namespace_assumed) {
+        if runtimes.any(|runtime| runtime.placement.is_namespace_assumed) {
             self.draft.assumptions.push(format!(
                 "the input names no Kubernetes namespace, so the spec uses `{first}`: replace it if the pods run in another namespace"
             ));
@@ -233,7 +234,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
         let instances = self.instances;
         let pods = members.iter().map(|index| &instances[*index]).filter(|pod| pod.platform.has_pods());
         let runtimes = || pods.clone().filter_map(|pod| pod.server.runtime.as_ref());
-        if let Some(request) = runtimes().filter_map(|runtime| runtime.cpu_request).max() {
+        if let Some(request) = runtimes().filter_map(|runtime| runtime.limits.cpu_request).max() {
             self.set(record, &["container", "cpu"], text(&format!("{request}m")));
         }
         if record.section != Engine::Memcached.name() {
@@ -244,7 +245,8 @@ impl<'i> SkeletonBuilder<'i, '_> {
     /// Writes the storage class and size of the pods' volumes: as the largest old claim has them, or else a guess.
     fn add_volume(&mut self, record: RecordPath<'_>, pods: &[&ImportedInstance<'_>]) {
         let runtimes = || pods.iter().filter_map(|pod| pod.server.runtime.as_ref());
-        let claims = runtimes().flat_map(|runtime| &runtime.mounts).filter_map(|mount| mount.claim.as_ref());
+        let claims =
+            runtimes().flat_map(|runtime| &runtime.files.mounts).filter_map(|mount| mount.claim.as_ref());
         let claim = claims.max_by_key(|claim| claim.bytes);
         let class = claim.and_then(|claim| claim.storage_class.as_ref());
         if let Some(class) = class.filter(|class| is_name(class.as_str())) {
@@ -277,7 +279,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
     fn add_memory_limit(&mut self, record: RecordPath<'_>, members: &[usize]) {
         let limit = |index: &usize| {
             let instance = &self.instances[*index];
-            let limit = instance.server.runtime.as_ref()?.memory_limit?.value;
+            let limit = instance.server.runtime.as_ref()?.limits.memory?.value;
             instance.platform.has_containers().then_some(limit)
         };
         let limits: Vec<Option<u64>> = members.iter().map(limit).collect();
@@ -602,7 +604,7 @@ impl<'i> SkeletonBuilder<'i, '_> {
     fn shard_count(&mut self, group: &ServerGroup) -> usize {
         let nodes = group.members.len();
         let runtime = self.instances[group.members[0]].server.runtime.as_ref();
-        let declared = runtime.and_then(|runtime| usize::try_from(runtime.shards?).ok());
+        let declared = runtime.and_then(|runtime| usize::try_from(runtime.placement.shards?).ok());
         if let Some(shards) = declared.filter(|shards| nodes.is_multiple_of(*shards)) {
             return shards;
         }

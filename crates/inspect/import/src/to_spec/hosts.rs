@@ -82,7 +82,7 @@ impl<'i, 's> Hosts<'i, 's> {
 
     fn add_server(&mut self, instance: &ImportedInstance<'_>) -> String {
         // Containers on the host's network are on one machine, unless Swarm spreads them.
-        let is_spread = instance.server.runtime.iter().any(|runtime| runtime.replicas.is_some());
+        let is_spread = instance.server.runtime.iter().any(|runtime| runtime.placement.replicas.is_some());
         if instance.endpoint.network == Network::DockerHost && !is_spread {
             return self.add_docker_host(instance.endpoint.project);
         }
@@ -93,7 +93,7 @@ impl<'i, 's> Hosts<'i, 's> {
         // A container that moves to a host contributes its memory limit to that host's `memory`.
         let limit = match &instance.server.runtime {
             Some(runtime) if instance.server.is_named_container() => {
-                runtime.memory_limit.map(|limit| limit.value)
+                runtime.limits.memory.map(|limit| limit.value)
             }
             _ => None,
         };

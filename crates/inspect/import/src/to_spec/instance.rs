@@ -259,7 +259,11 @@ impl<'s> ImportedInstance<'s> {
             return None;
         }
         let find = |scope| {
-            runtime.ports.iter().find(|port| !port.is_udp && port.scope == scope && port.target == self.port)
+            runtime
+                .network
+                .ports
+                .iter()
+                .find(|port| !port.is_udp && port.scope == scope && port.target == self.port)
         };
         let port = find(PortScope::AllInterfaces).or_else(|| find(PortScope::Loopback))?;
         // Docker may choose the number, but a spec has to name one.
@@ -299,7 +303,7 @@ impl<'s> ImportedInstance<'s> {
     pub(crate) fn has_unidentified_source(&self, name: &str) -> bool {
         let env = &self.server.env;
         let placeholder = format!("${{{name}}}");
-        let is_pod = self.server.runtime.iter().any(|runtime| runtime.workload.is_some());
+        let is_pod = self.server.runtime.iter().any(|runtime| runtime.placement.workload.is_some());
         env.unread_source.is_some() || (is_pod && env.names_with_value(&placeholder).count() == 0)
     }
 }

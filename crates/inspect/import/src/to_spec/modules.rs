@@ -19,7 +19,7 @@ use super::tables::text_node;
 /// usual name without a tag.
 pub(super) fn module_image(server: &ExistingServer, sources: &Sources) -> Option<String> {
     let facts = server.module_image?;
-    let written = sources.mapped(server.runtime.as_ref()?.image?.span);
+    let written = sources.mapped(server.runtime.as_ref()?.image.known?.span);
     let written = written.as_str().trim_matches(['"', '\'']);
     let is_same = ImageReference::parse(written).image().is_some_and(|found| std::ptr::eq(found, facts));
     Some(if is_same && !written.contains('$') { written.to_owned() } else { facts.names[0].clone() })

@@ -65,7 +65,7 @@ pub(super) fn name_on(platform: Platform, name: &str, instances: &[ImportedInsta
     // The Service of a proxy must not replace the old one for the primary.
     let has_sentinels = instances.iter().any(|instance| instance.server.kind == ConfigKind::Sentinel);
     let runtimes = instances.iter().filter_map(|instance| instance.server.runtime.as_ref());
-    let mut services = runtimes.flat_map(|runtime| &runtime.pod_addresses);
+    let mut services = runtimes.flat_map(|runtime| &runtime.network.pod_addresses);
     let proxy = format!("{name}-primary.");
     let proxy_clashes = has_sentinels && services.any(|service| service.host.starts_with(&proxy));
     if platform.has_containers() && (proxy_clashes || old_names.any(|old| clashes(platform, &name, old))) {

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
-use cachewright_model::runtime::Runtime;
+use cachewright_model::runtime::{Files, ImageUse, Networking, Placement, Runtime, Start};
 use cachewright_servers::text::acl::AclFile;
 use cachewright_servers::text::conf::ConfDoc;
 
@@ -127,67 +127,86 @@ impl StandIns {
 
     fn conceal_runtime(&mut self, runtime: &mut Runtime, words: &PublicWords) {
         let Runtime {
-            extra_hosts,
-            networks,
-            services,
-            namespace,
-            mounts,
-            working_dir,
-            config_file,
-            unused_variables,
-            unused_config_files,
-            missing_dirs,
-            placed_files,
-            // No rule reads this, and `import` asks which of its names are public.
-            pod_addresses: _,
-            // These keep their marks.
-            image_name: _,
-            secret_references: _,
-            project: _,
-            // Only set if all of it is written in the open.
-            project_hosts: _,
-            client_urls: _,
+            image,
+            placement,
+            network,
+            files,
+            start,
             // No rule reads these, and they only have text that is written in the open.
             other_keys: _,
             values: _,
             // No text from the input.
             platform: _,
             is_image_only: _,
-            image: _,
-            retired_image: _,
-            flags_variable: _,
             settings_field: _,
-            primary_password_variable: _,
             operator_users_note: _,
             is_managed: _,
             is_partly_read: _,
-            is_namespace_assumed: _,
-            has_only_shared_addresses: _,
+            limits: _,
+            probes: _,
+        } = runtime;
+        let ImageUse {
+            // It keeps its marks.
+            name: _,
+            // No text from the input.
+            known: _,
+            retirement: _,
+            flags_variable: _,
+            primary_password_variable: _,
+            directives: _,
+            command_without_modules: _,
+            root_without_setuid: _,
+        } = image;
+        let Placement {
+            namespace,
+            // It keeps its marks.
+            project: _,
+            // No text from the input.
             workload: _,
             replicas: _,
             shards: _,
-            network: _,
-            ports: _,
-            memory_limit: _,
-            memory_limit_field: _,
-            cpu_request: _,
-            sidecars: _,
-            open_files_limit: _,
-            read_only_root: _,
-            root_without_setuid: _,
-            probes: _,
-            auto_restart: _,
+            is_namespace_assumed: _,
             may_run_apart: _,
+            sidecars: _,
+            is_in_disposable_stack: _,
+        } = placement;
+        let Networking {
+            extra_hosts,
+            networks,
+            services,
+            // No rule reads this, and `import` asks which of its names are public.
+            pod_addresses: _,
+            // Only set if all of it is written in the open.
+            project_hosts: _,
+            client_urls: _,
+            // No text from the input.
+            mode: _,
+            ports: _,
+            has_only_shared_addresses: _,
+        } = network;
+        let Files {
+            mounts,
+            working_dir,
+            config_file,
+            unused_config_files,
+            missing_dirs,
+            placed_files,
+            read_only_root: _,
+        } = files;
+        let Start {
+            unused_variables,
+            // They keep their marks.
+            secret_references: _,
+            // No text from the input.
+            auto_restart: _,
             unit_type: _,
             is_last_command: _,
             shell_parent: _,
-            command_without_modules: _,
-            image_directives: _,
             unexpanded_passwords: _,
             has_unset_password: _,
-            is_in_disposable_stack: _,
             declares_default_user: _,
-        } = runtime;
+        } = start;
+
         let mut names: Vec<&mut String> = networks.iter_mut().chain(namespace).collect();
         names.extend(extra_hosts.iter_mut().flat_map(|(name, address)| [name, address]));
         names.extend(services.iter_mut().flat_map(|service| &mut service.names));
@@ -247,7 +266,7 @@ fn replace(
     }
     // Stand-ins change the length of the text, so spans that point into it must move.
     let Some(runtime) = &mut server.runtime else { return };
-    let spans = runtime.image_directives.iter_mut().chain(&mut runtime.unexpanded_passwords);
+    let spans = runtime.image.directives.iter_mut().chain(&mut runtime.start.unexpanded_passwords);
     for span in spans.filter(|span| span.source == id) {
         let Range { start, end } = Span::range(*span);
         *span = Sources::span(id, new_offset(start, replacements)..new_offset(end, replacements));

@@ -49,7 +49,7 @@ impl UnreadFile {
         // How a Compose volume starts, as in `./redis.conf.j2:/etc/redis.conf`.
         let source = format!("./{}:", relative.display());
         let servers = stack.servers.iter().filter(|server| !server.unknowns.is_empty());
-        let mut mounts = servers.flat_map(|server| &server.runtime).flat_map(|runtime| &runtime.mounts);
+        let mut mounts = servers.flat_map(|server| &server.runtime).flat_map(|runtime| &runtime.files.mounts);
         mounts.any(|mount| stack.sources.slice(mount.span).contains(&source))
     }
 

@@ -88,7 +88,7 @@ fn remove_secret_references(config: &mut ServerConfig, sources: &Sources) {
 fn keeps_builtin_save_points(server: &ExistingServer, config: &ServerConfig) -> bool {
     let has_no_arguments = server.runtime.as_ref().is_some_and(|runtime| {
         // There is no file, and all lines are defaults of the image.
-        runtime.config_file.is_none() && runtime.image_directives.len() == server.lines().count()
+        runtime.files.config_file.is_none() && runtime.image.directives.len() == server.lines().count()
     });
     has_no_arguments
         && config.kind == NodeKind::Server
@@ -104,7 +104,7 @@ pub fn absolute_dir(server: &ExistingServer, config: &ServerConfig) -> Option<St
         None => String::new(),
     };
     let mut path =
-        server.runtime.as_ref().and_then(|runtime| runtime.working_dir.clone()).unwrap_or_default();
+        server.runtime.as_ref().and_then(|runtime| runtime.files.working_dir.clone()).unwrap_or_default();
     for (_, line) in server.lines().filter(|(_, line)| line.has_name(DIR)) {
         path.push(&*line.args.first()?.to_string_lossy());
     }

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Literal, Sources, Span, Tag, builtin, closest_match};
-use cachewright_lint::conf::{LineError, ServerMode, validate_conf};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Doubt, ServerSet};
 use cachewright_servers::catalog::acl::{self, DuplicateUser};
@@ -14,6 +13,7 @@ use cachewright_servers::value::ValueError;
 
 use super::server::ServerCheck;
 use crate::ConfigKind;
+use crate::conf_check::{LineError, ServerMode, validate_conf};
 
 impl ServerCheck<'_> {
     /// Adds an error for each line that keeps the server from starting, unless `diagnostics` already has one for it.

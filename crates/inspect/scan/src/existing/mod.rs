@@ -148,6 +148,6 @@ fn rows(stack: &Stack, checked: &[Copies]) -> BTreeMap<usize, CheckedServer> {
 }
 
 fn declared_replicas(server: &ExistingServer) -> usize {
-    let replicas = server.runtime.as_ref().and_then(|runtime| runtime.replicas);
+    let replicas = server.runtime.as_ref().and_then(|runtime| runtime.placement.replicas);
     replicas.map_or(1, |replicas| replicas.value as usize)
 }

@@ -65,7 +65,7 @@ pub fn target_for_import(
     let check = ServerCheck::new(sources, server);
     let release = stated_release(server, requested).unwrap_or_else(|| {
         // An image without a version runs a current release, whatever its files were written for.
-        let is_current = server.runtime.iter().any(|runtime| runtime.image.is_some())
+        let is_current = server.runtime.iter().any(|runtime| runtime.image.known.is_some())
             && !check.has_unknown(&UnknownScope::Version);
         let candidates = Candidates::new(server);
         let releases = if is_current { candidates.current } else { candidates.all() };

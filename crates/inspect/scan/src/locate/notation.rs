@@ -23,7 +23,7 @@ fn for_server(server: &ExistingServer, sources: &Sources) -> Notation {
     let runtime = server.runtime.as_ref();
     let flags =
         if server.kind == ConfigKind::Memcached { Syntax::MemcachedFlags } else { Syntax::ServerFlags };
-    if let Some(variable) = runtime.and_then(|runtime| runtime.flags_variable) {
+    if let Some(variable) = runtime.and_then(|runtime| runtime.image.flags_variable) {
         return inline(flags, Some(SettingsPlace::Variable(variable)));
     }
 

@@ -110,7 +110,7 @@ impl Container {
             // The container may be a client that reconfigures a server on `localhost`. In a pod, that is the server at
             // the pod's address. Outside a pod, a client has no local server, so its host is one that we could not
             // read.
-            let is_sidecar = self.runtime.platform.has_pods() && self.runtime.network.is_some();
+            let is_sidecar = self.runtime.platform.has_pods() && self.runtime.network.mode.is_some();
             let host = if is_sidecar { self.addresses.first() } else { None };
             loader.client_changes.add(host.map(String::as_str), startup.remote_changes.drain(..));
             return self.unread_server(&image, startup, loader).into_iter().collect();
@@ -149,7 +149,8 @@ impl Container {
         let image_dir = image.facts.and_then(|facts| facts.working_dir.clone()).unwrap_or_else(|| "/".into());
         let mut files = self.files.clone();
         files.is_stock_image = image.stock().is_some();
-        let fixed = self.runtime.mounts.iter().filter(|mount| mount.is_read_only || mount.is_single_file);
+        let fixed =
+            self.runtime.files.mounts.iter().filter(|mount| mount.is_read_only || mount.is_single_file);
         files.fixed_paths = fixed.map(|mount| mount.path.clone()).collect();
         Process {
             args: image.args(),
@@ -242,36 +243,36 @@ impl Container {
         // An automatic restart is harmless with our own scripts, which refuse to start a primary that has lost its
         // data.
         if startup.runs_own_script {
-            runtime.auto_restart = None;
+            runtime.start.auto_restart = None;
         }
         // The entrypoints only leave root for the plain name of their own command.
         let program = call.process.args.first().map(MappedText::as_str);
         if !startup.is_started_by_image || image.facts.map(|facts| facts.command.as_str()) != program {
-            runtime.root_without_setuid = None;
+            runtime.image.root_without_setuid = None;
         }
-        runtime.is_last_command = call.is_last_command;
-        runtime.shell_parent = call.shell_parent.filter(|command| !self.execs_implicitly(*command));
-        runtime.placed_files = inspect::placed_files(&server, &call.process);
-        runtime.declares_default_user = server.declares_default_user();
-        runtime.image_directives = inspect::image_directives(&server, image.span, &loader.sources);
+        runtime.start.is_last_command = call.is_last_command;
+        runtime.start.shell_parent = call.shell_parent.filter(|command| !self.execs_implicitly(*command));
+        runtime.files.placed_files = inspect::placed_files(&server, &call.process);
+        runtime.start.declares_default_user = server.declares_default_user();
+        runtime.image.directives = inspect::image_directives(&server, image.span, &loader.sources);
         for probe in &self.exec_probes {
             runtime.probes.extend(probe.analyze(self.process(image), &self.addresses, loader));
         }
         // The servers of one container share its network.
         if startup.server_calls.len() > 1 {
-            runtime.network.get_or_insert(Spanned::new(NetworkMode::Shared, self.name.span()));
+            runtime.network.mode.get_or_insert(Spanned::new(NetworkMode::Shared, self.name.span()));
         }
         // A custom image has its own working directory.
         if image.facts.is_none() && self.working_dir.is_none() {
-            runtime.working_dir = None;
+            runtime.files.working_dir = None;
         }
 
         // An image's variables only have an effect if the script that reads them has run.
         let facts_if_script_ran = image
             .facts
             .filter(|facts| startup.image_scripts.iter().any(|path| facts.command.ends_with(path.as_str())));
-        runtime.flags_variable = facts_if_script_ran.and_then(|facts| facts.flags_variable.as_deref());
-        runtime.primary_password_variable = facts_if_script_ran
+        runtime.image.flags_variable = facts_if_script_ran.and_then(|facts| facts.flags_variable.as_deref());
+        runtime.image.primary_password_variable = facts_if_script_ran
             .and_then(|facts| facts.primary_variables.as_ref())
             .and_then(|(host, password)| call.process.env.contains(host).then_some(password.as_str()));
 
@@ -293,27 +294,30 @@ impl Container {
         process: &Process,
         loader: &mut Loader<'_>,
     ) {
-        runtime.unused_variables = unused_variables(&process.env);
+        runtime.start.unused_variables = unused_variables(&process.env);
         // Whoever runs an image may give it another command.
         let unused = self.unused_config_files(server, loader);
-        runtime.unused_config_files = if runtime.is_image_only { Vec::new() } else { unused };
-        runtime.command_without_modules = self.command_without_modules(image, server);
-        runtime.unexpanded_passwords = inspect::unexpanded_passwords(server, &loader.sources);
+        runtime.files.unused_config_files = if runtime.is_image_only { Vec::new() } else { unused };
+        runtime.image.command_without_modules = self.command_without_modules(image, server);
+        runtime.start.unexpanded_passwords = inspect::unexpanded_passwords(server, &loader.sources);
         if image.facts.is_some() && runtime.has_known_mounts() {
             let unset = self.diagnose_unset_password(process, &loader.sources);
-            runtime.has_unset_password = unset.is_some();
+            runtime.start.has_unset_password = unset.is_some();
             loader.diagnostics.extend(unset);
         }
         // Only for an image without configuration files of its own do we know which directories it lacks.
         let is_official = image.stock().is_some_and(|facts| facts.own_files.is_empty());
         if is_official && runtime.has_known_mounts() && self.starts_server_directly() {
-            runtime.missing_dirs = inspect::missing_dirs(server, &process.files);
+            runtime.files.missing_dirs = inspect::missing_dirs(server, &process.files);
         }
     }
 
     fn is_job_or_tool(&self) -> bool {
-        let is_job =
-            self.runtime.workload.is_some_and(|kind| matches!(*kind, Workload::Job | Workload::CronJob));
+        let is_job = self
+            .runtime
+            .placement
+            .workload
+            .is_some_and(|kind| matches!(*kind, Workload::Job | Workload::CronJob));
         is_job || self.name.rsplit('/').next().is_some_and(is_tool_name)
     }
 
@@ -386,19 +390,17 @@ impl Container {
             server.engine = Some(engine);
             server.release = image.release.map(|release| Spanned::new(release, image.span));
         }
-        let mut runtime = Runtime {
-            image: image.spanned_facts(),
-            image_name: Some(self.image.clone()),
-            retired_image: image.retirement(),
-            ..self.runtime.clone()
-        };
+        let mut runtime = self.runtime.clone();
+        runtime.image.known = image.spanned_facts();
+        runtime.image.name = Some(self.image.clone());
+        runtime.image.retirement = image.retirement();
         // Docker creates an anonymous volume for the `VOLUME` of an image, unless something else is mounted there.
         if let Some(path) = runtime.image_volume()
             && runtime.platform.capabilities().creates_image_volumes
             && !runtime.is_image_only
-            && runtime.mounts.iter().all(|mount| mount.path != path)
+            && runtime.files.mounts.iter().all(|mount| mount.path != path)
         {
-            runtime.mounts.push(Mount::new(path.to_owned(), Storage::Ephemeral, image.span));
+            runtime.files.mounts.push(Mount::new(path.to_owned(), Storage::Ephemeral, image.span));
         }
         self.record_command(&mut runtime);
         self.record_environment(&mut runtime);

@@ -47,7 +47,8 @@ impl<'a> ContainerImage<'a> {
 
         // If the name of the image says nothing, the name of the container may show what it runs.
         let is_opaque = container.is_built || reference.name.is_empty() || reference.name.starts_with('$');
-        let has_server_port = container.runtime.ports.iter().any(|port| DEFAULT_PORTS.contains(&port.target));
+        let has_server_port =
+            container.runtime.network.ports.iter().any(|port| DEFAULT_PORTS.contains(&port.target));
         let may_be_server = is_opaque || (has_server_port && !is_tool_name(reference.name));
         let product = if product_of_image.is_none() && may_be_server {
             Product::from_name(&container.name)

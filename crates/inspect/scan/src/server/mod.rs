@@ -251,8 +251,8 @@ impl ExistingServer {
             let absolute = |file: &MappedText| {
                 Some(Spanned::new(normalize(&process.working_dir.join(file.known()?)), file.span()))
             };
-            runtime.config_file = command.file.as_ref().and_then(absolute);
-            runtime.working_dir = Some(process.working_dir.clone());
+            runtime.files.config_file = command.file.as_ref().and_then(absolute);
+            runtime.files.working_dir = Some(process.working_dir.clone());
         }
         self.unknowns.extend_from_slice(&process.unknowns);
         let mut reader = ConfigReader::new(self, process, loader);

@@ -123,6 +123,6 @@ fn a_unit_and_its_files_are_one_server() {
 
     // The drop-in overrides `Type`. 1.5K is 1536 bytes, and of `1:2` the hard limit counts.
     let runtime = Stack::from_memory(&files).servers.remove(0).runtime.unwrap();
-    assert_eq!(*runtime.unit_type.unwrap(), UnitType::Notify);
-    assert_eq!((*runtime.memory_limit.unwrap(), *runtime.open_files_limit.unwrap()), (1536, 2));
+    assert_eq!(*runtime.start.unit_type.unwrap(), UnitType::Notify);
+    assert_eq!((*runtime.limits.memory.unwrap(), *runtime.limits.open_files.unwrap()), (1536, 2));
 }

@@ -11,7 +11,7 @@ use crate::Context;
 pub(super) fn check(cx: &Context<'_>, server: &Peer) -> Vec<Diagnostic> {
     let Some(runtime) = &server.runtime() else { return Vec::new() };
     let mut found: Vec<Diagnostic> = Vec::new();
-    for url in &runtime.client_urls {
+    for url in &runtime.network.client_urls {
         // Services often share their variables through a YAML anchor.
         if found.iter().any(|other| other.span() == Some(url.span)) {
             continue;
@@ -68,7 +68,7 @@ fn check_login(server: &Peer, url: &ClientUrl) -> Option<(String, String)> {
     let users = server.users().filter(|users| users.incomplete_reason().is_none())?;
     let default = users.get(DEFAULT_USER)?;
     // The login in the URL of a sentinel is often meant for the primary. And an unset variable has its own finding.
-    if server.is_sentinel() || server.runtime()?.has_unset_password {
+    if server.is_sentinel() || server.runtime()?.start.has_unset_password {
         return None;
     }
     let problem = match url.login.as_ref()? {

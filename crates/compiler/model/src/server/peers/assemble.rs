@@ -409,7 +409,8 @@ impl Assembler<'_> {
             Network::Pod(span) if may_share_host => ("their pod", format!("{span:?} {bind}")),
             // With a replica count, Swarm may spread the services over several hosts.
             Network::DockerHost
-                if may_share_host && peer.runtime().iter().all(|runtime| runtime.replicas.is_none()) =>
+                if may_share_host
+                    && peer.runtime().iter().all(|runtime| runtime.placement.replicas.is_none()) =>
             {
                 ("the host network", format!("host {bind}"))
             }

@@ -132,14 +132,15 @@ impl Endpoint {
         let network = match container {
             None => Network::Unknown,
             Some(pod) if pod.platform.has_pods() => {
-                Network::Pod(pod.workload.map_or(declaration.span, |workload| workload.span))
+                Network::Pod(pod.placement.workload.map_or(declaration.span, |workload| workload.span))
             }
-            Some(container) if container.network.is_some_and(|mode| mode.value == NetworkMode::Host) => {
+            Some(container) if container.network.mode.is_some_and(|mode| mode.value == NetworkMode::Host) => {
                 Network::DockerHost
             }
             Some(_) => Network::Container(declaration.span),
         };
-        let ports = container.iter().flat_map(|container| &container.ports).filter(|port| !port.is_udp);
+        let ports =
+            container.iter().flat_map(|container| &container.network.ports).filter(|port| !port.is_udp);
         Endpoint {
             declaration,
             kind,
@@ -156,17 +157,17 @@ impl Endpoint {
             cluster: None,
             network,
             has_own_network: container.is_some_and(|container| {
-                container.network.is_none() && !container.is_managed && !container.is_image_only
+                container.network.mode.is_none() && !container.is_managed && !container.is_image_only
             }),
             is_file: runtime.is_none(),
             forwarded_ports: ports.copied().collect(),
             has_no_network: container
-                .and_then(|container| container.network)
+                .and_then(|container| container.network.mode)
                 .is_some_and(|mode| mode.value == NetworkMode::Disabled),
-            extra_hosts: container.map_or_default(|container| container.extra_hosts.clone()),
-            networks: container.map_or_default(|container| container.networks.clone()),
-            services: container.map_or_default(|container| container.services.clone()),
-            namespace: container.and_then(|container| container.namespace.clone()),
+            extra_hosts: container.map_or_default(|container| container.network.extra_hosts.clone()),
+            networks: container.map_or_default(|container| container.network.networks.clone()),
+            services: container.map_or_default(|container| container.network.services.clone()),
+            namespace: container.and_then(|container| container.placement.namespace.clone()),
         }
     }
 

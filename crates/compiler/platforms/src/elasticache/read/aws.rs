@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostics, MappedText, Span, Spanned};
+use cachewright_files::yaml::Yaml;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{CacheResource, ExistingCache, KeyEffect, OtherKey, Property};
 use cachewright_servers::catalog::managed::ParameterChange;
@@ -21,7 +22,6 @@ use super::users::{User, mark_access_strings, password_reference};
 use crate::Reading;
 use crate::elasticache::service;
 use crate::terraform::{Argument, argument, text};
-use crate::yaml::Yaml;
 
 const PARAMETER_GROUP: &str = "CacheParameterGroup/CacheParameterGroupName";
 /// How many passwords a user can have on ElastiCache.

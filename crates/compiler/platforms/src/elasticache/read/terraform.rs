@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostics, Span, Spanned};
+use cachewright_files::yaml::Yaml;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{ExistingCache, Property};
 
@@ -20,7 +21,6 @@ use crate::terraform::{
     Argument, Resource, ResourceKeys, UNKNOWN, argument, blocks, declaration, is_created,
     is_required_variable, reference_path, text,
 };
-use crate::yaml::Yaml;
 
 /// The arguments of replication groups and clusters. Those that replace a cache have `ForceNew` in the AWS provider, in
 /// `replication_group.go` (commit 011f55e3) or `cluster.go` of `internal/service/elasticache`. That was not checked for

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Spanned, builtin};
+use cachewright_files::yaml::Yaml;
 use cachewright_model::spec::{SecretRef, is_env_var, is_name, is_reserved_variable};
 use cachewright_model::{ExistingCache, Property, Secret};
 use cachewright_servers::catalog::Engine;
@@ -12,7 +13,6 @@ use super::{mistake, newest};
 use crate::Reading;
 use crate::elasticache::{platform, service};
 use crate::terraform::{Argument, UNKNOWN, reference_path, text};
-use crate::yaml::Yaml;
 
 const PASSWORD_LENGTH: RangeInclusive<usize> = 16..=128;
 

@@ -41,7 +41,7 @@ pub(super) fn attach(project: &Project, links: &Links<'_>, sources: &Sources, se
             {
                 url.login = None;
             }
-            runtime.client_urls.push(url);
+            runtime.network.client_urls.push(url);
         }
     }
 }
@@ -99,6 +99,7 @@ impl Variable<'_> {
                 .1
                 .runtime
                 .as_ref()?
+                .network
                 .project_hosts
                 .as_ref()
                 .and(Some((index, ClientHost::OtherNetwork)));

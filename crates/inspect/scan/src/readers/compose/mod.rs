@@ -76,7 +76,7 @@ fn servers(project: &Project, loader: &mut Loader<'_>) -> Result<Vec<ExistingSer
     client_urls::attach(project, &links, &loader.sources, &mut servers);
     let is_disposable = project.services.values().any(Service::is_disposable_database);
     for runtime in servers.iter_mut().flat_map(|(_, server)| &mut server.runtime) {
-        runtime.is_in_disposable_stack = is_disposable;
+        runtime.placement.is_in_disposable_stack = is_disposable;
     }
     Ok(servers.into_iter().map(|(_, server)| server).collect())
 }

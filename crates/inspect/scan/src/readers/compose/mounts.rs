@@ -77,7 +77,7 @@ impl<'p> Mounts<'p> {
     pub(super) fn add_to(&self, container: &mut Container, service: &Service, loader: &mut Loader<'_>) {
         let specs = &self.specs[service.name.as_str()];
         // A mount of the service replaces a `VOLUME` of the Dockerfile at the same path.
-        container.runtime.mounts.retain(|from_image| !specs.contains_key(&from_image.path));
+        container.runtime.files.mounts.retain(|from_image| !specs.contains_key(&from_image.path));
         for (path, spec) in specs {
             if spec.target.known().is_none() {
                 let reason = "cannot tell at which path in the container this is mounted";
@@ -97,10 +97,10 @@ impl<'p> Mounts<'p> {
             if let MountSource::Volume(key) = &spec.source {
                 let volume = self.project.resource("volumes", key);
                 if volume["name"].is_null() && volume["external"].is_null() {
-                    container.runtime.project = Some(self.project.name.clone());
+                    container.runtime.placement.project = Some(self.project.name.clone());
                 }
             }
-            container.runtime.mounts.push(Mount {
+            container.runtime.files.mounts.push(Mount {
                 claim: None,
                 path: path.clone(),
                 storage: self.storage(&spec.source),
@@ -193,7 +193,7 @@ impl<'p> Mounts<'p> {
             let Some(runtime) = &mut server.runtime else { continue };
             // Services with different profiles are usually alternatives.
             let profiles = service.profiles();
-            for mount in &mut runtime.mounts {
+            for mount in &mut runtime.files.mounts {
                 let Some(spec) = self.specs[service.name.as_str()].get(&mount.path) else { continue };
                 let storage = match &spec.source {
                     MountSource::Bind(path) | MountSource::Volume(path) if !mount.is_read_only => path,
@@ -206,7 +206,7 @@ impl<'p> Mounts<'p> {
                 let key = (id, profiles.clone());
                 let (user, span) = *first_users.entry(key).or_insert((service.name.as_str(), mount.span));
                 // The replicas of one service also share its storage.
-                let has_replicas = runtime.replicas.is_some_and(|replicas| replicas.value > 1);
+                let has_replicas = runtime.placement.replicas.is_some_and(|replicas| replicas.value > 1);
                 mount.shared_with = (has_replicas || user != service.name.as_str()).then_some(span);
             }
         }

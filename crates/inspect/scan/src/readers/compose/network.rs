@@ -106,14 +106,15 @@ pub(super) fn configure(service: &Service, links: &Links<'_>, container: &mut Co
     let shared = links.joined.get(joined_service(&service.definition).unwrap_or(&service.name));
     let owner = shared.map_or(service, |(owner, _)| owner);
     let mode = owner.definition["network_mode"].text().and_then(network_mode);
-    container.runtime.network = mode.or(shared.map(|(_, span)| Spanned::new(NetworkMode::Shared, *span)));
+    container.runtime.network.mode =
+        mode.or(shared.map(|(_, span)| Spanned::new(NetworkMode::Shared, *span)));
     container.addresses = addresses(owner, links);
-    container.runtime.networks = links.networks.get(owner.name.as_str()).cloned().unwrap_or_default();
-    container.runtime.extra_hosts = extra_hosts(&owner.definition["extra_hosts"]);
-    container.runtime.project_hosts.clone_from(&links.project_hosts);
+    container.runtime.network.networks = links.networks.get(owner.name.as_str()).cloned().unwrap_or_default();
+    container.runtime.network.extra_hosts = extra_hosts(&owner.definition["extra_hosts"]);
+    container.runtime.network.project_hosts.clone_from(&links.project_hosts);
     // Docker ignores `ports` on the host's network.
     if mode.is_none_or(|mode| mode.value != NetworkMode::Host) {
-        let unknowns = add_ports(&owner.definition["ports"], &mut container.runtime.ports);
+        let unknowns = add_ports(&owner.definition["ports"], &mut container.runtime.network.ports);
         if !unknowns.is_empty() {
             // So that `diff` still sees an edit of the ports that were not read.
             other_keys::add_keys(&mut container.runtime.other_keys, &owner.definition, &["ports"]);

@@ -272,21 +272,22 @@ fn set_limits(service: &Yaml, container: &mut Container) {
         let reason = "its memory limit depends on a variable";
         container.unknowns.push(Unknown::new(UnknownScope::Runtime, memory.span(), reason));
     }
-    runtime.memory_limit = parse(memory, parse_binary_size);
+    runtime.limits.memory = parse(memory, parse_binary_size);
     let open_files = service["ulimits"]["nofile"].shorthand_for("hard").text();
-    runtime.open_files_limit = parse(open_files, |count| count.parse().ok());
+    runtime.limits.open_files = parse(open_files, |count| count.parse().ok());
     let replicas = service["deploy"]["replicas"].text().or(service["scale"].text());
-    runtime.replicas = parse(replicas, |count| count.parse().ok());
-    runtime.read_only_root = service["read_only"].is_true().then_some(service["read_only"].span);
+    runtime.placement.replicas = parse(replicas, |count| count.parse().ok());
+    runtime.files.read_only_root = service["read_only"].is_true().then_some(service["read_only"].span);
     // A Dockerfile may set a user too.
     let is_root =
         service["user"].as_str().is_none_or(|user| matches!(user.split(':').next(), Some("0" | "root")));
     if is_root && service["build"].is_null() && !service["privileged"].is_true() {
-        runtime.root_without_setuid = dropped_setuid(&service["cap_drop"], &service["cap_add"]);
+        runtime.image.root_without_setuid = dropped_setuid(&service["cap_drop"], &service["cap_add"]);
     }
     let policy = service["deploy"]["restart_policy"]["condition"].text().or(service["restart"].text());
-    runtime.auto_restart = policy.filter(|policy| restarts(policy)).map(MappedText::span);
-    runtime.may_run_apart = !service["profiles"].is_null() || !service["deploy"]["placement"].is_null();
+    runtime.start.auto_restart = policy.filter(|policy| restarts(policy)).map(MappedText::span);
+    runtime.placement.may_run_apart =
+        !service["profiles"].is_null() || !service["deploy"]["placement"].is_null();
 }
 
 /// Whether a restart policy starts a container again after a crash.

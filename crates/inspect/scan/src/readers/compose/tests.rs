@@ -48,13 +48,13 @@ fn facts(container: &Container) -> Vec<String> {
     facts.extend(container.exec_probes.iter().map(|probe| format!("probe {}", list(&probe.args))));
     let known = container.env.values().filter(|(_, value)| !value.has(Provenance::Unknown));
     facts.extend(known.map(|(name, value)| format!("env {name} {:?}", value.as_str())));
-    facts.extend(runtime.memory_limit.map(|limit| format!("memory {}", limit.value)));
-    facts.extend(runtime.open_files_limit.map(|limit| format!("open files {}", limit.value)));
-    facts.extend(runtime.replicas.map(|count| format!("replicas {}", count.value)));
-    for port in &runtime.ports {
+    facts.extend(runtime.limits.memory.map(|limit| format!("memory {}", limit.value)));
+    facts.extend(runtime.limits.open_files.map(|limit| format!("open files {}", limit.value)));
+    facts.extend(runtime.placement.replicas.map(|count| format!("replicas {}", count.value)));
+    for port in &runtime.network.ports {
         facts.push(format!("port {} {:?} {:?} udp={}", port.target, port.published, port.scope, port.is_udp));
     }
-    for mount in &runtime.mounts {
+    for mount in &runtime.files.mounts {
         let content = match container.files.lookup(&mount.path).map(|entry| entry.value) {
             Ok(FileEntry::Repository(path)) => path.display().to_string(),
             Ok(FileEntry::File(text)) => text.to_string(),

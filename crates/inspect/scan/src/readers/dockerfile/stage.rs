@@ -205,7 +205,7 @@ impl<'a> Builder<'a> {
         for path in paths {
             let path = self.word(path)?;
             let mount = Mount::new(Path::new("/").join(path.as_str()), Storage::Ephemeral, path.span());
-            self.stage.container.runtime.mounts.push(mount);
+            self.stage.container.runtime.files.mounts.push(mount);
         }
         Ok(())
     }

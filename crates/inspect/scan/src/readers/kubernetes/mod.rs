@@ -98,7 +98,7 @@ fn add_chart_facts(server: &mut ExistingServer, origin: &ChartOrigin) {
     // They come first, because they may explain the others.
     server.unknowns.splice(0..0, origin.unknowns.iter().cloned());
     if let Some(runtime) = &mut server.runtime {
-        runtime.shards = origin.shards;
+        runtime.placement.shards = origin.shards;
         runtime.values = Some(origin.values.clone());
         runtime.settings_field = if server.kind == ConfigKind::Server { origin.settings_field } else { None };
     }

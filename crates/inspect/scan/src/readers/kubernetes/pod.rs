@@ -121,28 +121,28 @@ impl<'a> Pod<'a> {
             let follows_server = !servers.is_empty();
             container.is_likely_client = is_likely_client(yaml, follows_server);
             container.addresses = self.addresses(&services);
-            container.runtime.namespace = Some(self.workload.namespace_or_default().to_owned());
-            container.runtime.is_namespace_assumed = self.workload.namespace.is_none();
-            container.runtime.services = self.service_addresses(yaml, &services);
-            container.runtime.has_only_shared_addresses = self.has_only_shared_addresses(&services);
-            container.runtime.ports = self.published_ports(yaml, &services);
+            container.runtime.placement.namespace = Some(self.workload.namespace_or_default().to_owned());
+            container.runtime.placement.is_namespace_assumed = self.workload.namespace.is_none();
+            container.runtime.network.services = self.service_addresses(yaml, &services);
+            container.runtime.network.has_only_shared_addresses = self.has_only_shared_addresses(&services);
+            container.runtime.network.ports = self.published_ports(yaml, &services);
             // A `postStart` hook may change the running server, as with `CONFIG SET`.
             let hook = yaml["lifecycle"]["postStart"]["exec"]["command"].items();
             container.run_hook(hook.iter().filter_map(Yaml::text).cloned().collect(), loader);
-            container.runtime.secret_references = secret_references(yaml);
+            container.runtime.start.secret_references = secret_references(yaml);
             let mut found = container.servers(loader);
             if found.is_empty() {
                 sidecars.push(yaml["name"].span);
             }
             for runtime in found.iter_mut().filter_map(|server| server.runtime.as_mut()) {
-                runtime.pod_addresses = self.client_addresses(yaml, &services);
+                runtime.network.pod_addresses = self.client_addresses(yaml, &services);
             }
             servers.extend(found.into_iter().take_while(|server| budget.add_server(server)));
         }
 
         for runtime in servers.iter_mut().filter_map(|server| server.runtime.as_mut()) {
             if budget.add_items(sidecars.len()) {
-                runtime.sidecars.clone_from(&sidecars);
+                runtime.placement.sidecars.clone_from(&sidecars);
             }
         }
         if !servers.is_empty() {

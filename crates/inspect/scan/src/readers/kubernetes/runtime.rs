@@ -5,7 +5,7 @@
 
 use cachewright_diagnostic::{MappedText, Provenance, Spanned};
 use cachewright_model::Fingerprints;
-use cachewright_model::runtime::{Probe, ProbeAction, ProbeKind, Runtime};
+use cachewright_model::runtime::{Limits, Probe, ProbeAction, ProbeKind, Runtime};
 
 use super::network::container_port;
 use super::pod::Pod;
@@ -40,15 +40,14 @@ impl Pod<'_> {
     pub(super) fn runtime(&self, container: &Yaml) -> Runtime {
         let read_only = &container["securityContext"]["readOnlyRootFilesystem"];
         let restarts = self.spec["restartPolicy"].as_str() != Some("Never");
-        let mut runtime = Runtime {
-            workload: Some(Spanned::new(self.kind, self.workload.yaml["kind"].span)),
-            replicas: self.replicas(),
-            network: self.network_mode(),
-            auto_restart: restarts.then_some(self.workload.yaml["kind"].span),
-            cpu_request: container["resources"]["requests"]["cpu"].as_str().and_then(milli_units),
-            read_only_root: read_only.is_true().then_some(read_only.span),
-            ..with_limits(&container["resources"])
-        };
+        let kind_span = self.workload.yaml["kind"].span;
+        let mut runtime = with_limits(&container["resources"]);
+        runtime.placement.workload = Some(Spanned::new(self.kind, kind_span));
+        runtime.placement.replicas = self.replicas();
+        runtime.network.mode = self.network_mode();
+        runtime.start.auto_restart = restarts.then_some(kind_span);
+        runtime.limits.cpu_request = container["resources"]["requests"]["cpu"].as_str().and_then(milli_units);
+        runtime.files.read_only_root = read_only.is_true().then_some(read_only.span);
         let contexts = [&container["securityContext"], &self.spec["securityContext"]];
         let user = contexts.iter().find_map(|context| context["runAsUser"].as_str());
         // With `runAsNonRoot`, the cluster may assign a user, as OpenShift does.
@@ -57,7 +56,7 @@ impl Pod<'_> {
             .any(|context| context["runAsNonRoot"].is_true() || context["privileged"].is_true());
         if user.is_none_or(|user| user == "0") && !has_other_rules {
             let capabilities = &container["securityContext"]["capabilities"];
-            runtime.root_without_setuid = dropped_setuid(&capabilities["drop"], &capabilities["add"]);
+            runtime.image.root_without_setuid = dropped_setuid(&capabilities["drop"], &capabilities["add"]);
         }
         self.add_other_keys(container, &mut runtime.other_keys);
         runtime
@@ -136,8 +135,11 @@ pub(super) fn with_limits(resources: &Yaml) -> Runtime {
     let field = resources["defaultOf"].text().filter(|field| field.provenance() == Provenance::Derived);
     Runtime {
         platform: cachewright_platforms::kubernetes::platform(),
-        memory_limit: millibytes.map(|value| Spanned::new(value.div_ceil(1000), limit.span)),
-        memory_limit_field: field.map(|field| field.as_str().to_owned()),
+        limits: Limits {
+            memory: millibytes.map(|value| Spanned::new(value.div_ceil(1000), limit.span)),
+            memory_field: field.map(|field| field.as_str().to_owned()),
+            ..Limits::default()
+        },
         ..Runtime::default()
     }
 }

@@ -130,7 +130,7 @@ fn services_publish_the_ports_of_the_pods_that_they_select() {
              spec: {{selector: {{{selector}}}, ports: [{{port: 1, targetPort: p}}], {spec}}}"
         );
         let server = &read(&stateful_set("ports: [{name: p, containerPort: 6379}]", "", &service)).servers[0];
-        let port = server.runtime.as_ref().unwrap().ports.first();
+        let port = server.runtime.as_ref().unwrap().network.ports.first();
         assert_eq!(port.map(|port| (port.target, port.scope)), Some(6379).zip(scope), "{service}");
         assert_eq!(server.addresses[0], "kv-0.pods.shop.svc.cluster.local");
         assert_eq!(server.addresses.contains(&"front.shop".to_owned()), scope.is_some());

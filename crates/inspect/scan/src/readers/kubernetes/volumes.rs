@@ -97,7 +97,7 @@ impl<'a> Volumes<'a> {
             }
             // `subPathExpr` can give each pod a directory of its own.
             let is_shared = volume.is_shared && mount["subPathExpr"].is_null();
-            container.runtime.mounts.push(Mount {
+            container.runtime.files.mounts.push(Mount {
                 path,
                 storage: volume.storage,
                 source,
@@ -113,7 +113,7 @@ impl<'a> Volumes<'a> {
 
     /// Keeps what the container writes to its volumes.
     pub(super) fn run_init_container(&mut self, yaml: &Yaml, container: &Container, loader: &mut Loader<'_>) {
-        if container.runtime.mounts.iter().all(|mount| mount.is_read_only) {
+        if container.runtime.files.mounts.iter().all(|mount| mount.is_read_only) {
             return;
         }
         let finished = container.run_to_completion(loader);

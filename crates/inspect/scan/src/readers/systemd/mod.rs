@@ -87,13 +87,13 @@ fn read_service(path: &Path, input: &InputFile, loader: &mut Loader<'_>) -> Opti
         let mut runtime = unit.runtime(start.span);
         if runs_rendered_script {
             // Rules warn that a primary may restart without its data. Our start.sh refuses such a start.
-            runtime.auto_restart = None;
+            runtime.start.auto_restart = None;
         }
-        runtime.is_last_command = call.is_last_command;
+        runtime.start.is_last_command = call.is_last_command;
         let mut server = ExistingServer::for_program(&name, &call.process.args);
         // If the input is a drop-in, a unit that we have not seen may set `Type`, so the default does not apply.
         if input.path != path && unit.last("Type").is_none() {
-            runtime.unit_type = None;
+            runtime.start.unit_type = None;
         }
         server.runtime = Some(runtime);
         server.load(&call.process, loader);

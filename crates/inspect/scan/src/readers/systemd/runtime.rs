@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::Fingerprints;
-use cachewright_model::runtime::{Mount, NetworkMode, Runtime, Storage, UnitType};
+use cachewright_model::runtime::{Limits, Mount, NetworkMode, Networking, Runtime, Start, Storage, UnitType};
 
 use super::unit::Unit;
 use crate::process::is_unusual_binary;
@@ -31,21 +31,31 @@ impl Unit {
     pub(super) fn runtime(&self, exec_start: Span) -> Runtime {
         let mut runtime = Runtime {
             platform: cachewright_platforms::hosts::platform(),
-            network: self
-                .enabled("PrivateNetwork")
-                .map(|flag| Spanned::new(NetworkMode::Disabled, flag.span)),
-            memory_limit: self.limit("MemoryMax").or_else(|| self.limit("MemoryLimit")),
-            open_files_limit: self.limit("LimitNOFILE"),
-            auto_restart: self.enabled("Restart").map(|policy| policy.span),
-            unit_type: Some(self.unit_type().unwrap_or(Spanned::new(UnitType::Simple, exec_start))),
+            network: Networking {
+                mode: self
+                    .enabled("PrivateNetwork")
+                    .map(|flag| Spanned::new(NetworkMode::Disabled, flag.span)),
+                ..Networking::default()
+            },
+            limits: Limits {
+                memory: self.limit("MemoryMax").or_else(|| self.limit("MemoryLimit")),
+                open_files: self.limit("LimitNOFILE"),
+                ..Limits::default()
+            },
+            start: Start {
+                auto_restart: self.enabled("Restart").map(|policy| policy.span),
+                unit_type: Some(self.unit_type().unwrap_or(Spanned::new(UnitType::Simple, exec_start))),
+                ..Start::default()
+            },
             ..Runtime::default()
         };
         self.add_other_keys(&mut runtime.other_keys);
         // A path with a placeholder may make anything writable. In that case, nothing is recorded as read-only.
         if WRITABLE_PATHS.iter().flat_map(|(key, ..)| self.words(key)).all(|path| path.known().is_some()) {
             let strict = self.last("ProtectSystem").filter(|mode| mode.value.as_str() == "strict");
-            runtime.read_only_root = strict.or_else(|| self.enabled("DynamicUser")).map(|flag| flag.span);
-            runtime.mounts = self.mounts();
+            runtime.files.read_only_root =
+                strict.or_else(|| self.enabled("DynamicUser")).map(|flag| flag.span);
+            runtime.files.mounts = self.mounts();
         }
         runtime
     }

@@ -4,7 +4,7 @@
 //! When the verdicts were recorded, paths were changed to existing ones, `replicaof` and announced addresses were
 //! removed, modules were not loaded, and sentinels monitored 127.0.0.1. The test does the same.
 
-use cachewright_lint::conf::{ConfVerdict, ServerMode, validate_conf};
+use cachewright_scan::conf_check::{ConfVerdict, ServerMode, validate_conf};
 use cachewright_servers::catalog::{Build, Engine, Modules, Target};
 use cachewright_servers::text::conf::ConfDoc;
 use cachewright_test_servers::corpus::Corpus;

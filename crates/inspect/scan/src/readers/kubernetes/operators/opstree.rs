@@ -51,7 +51,7 @@ pub(super) fn cluster<'a>(resource: &'a Resource, manifests: &'a Manifests) -> V
         let size = pods.read_count(&spec["clusterSize"], 3);
         pods.count = pods.read_count(&spec[field]["replicas"], size);
         // Each leader is the primary of one shard.
-        pods.container.runtime.shards = number(&spec["redisLeader"]["replicas"]).or(Some(size));
+        pods.container.runtime.placement.shards = number(&spec["redisLeader"]["replicas"]).or(Some(size));
         // Leaders and followers form one cluster, so they share a name.
         pods.container.name = resource.name.clone();
         roles.push(pods);
@@ -124,7 +124,7 @@ fn set_runtime(pods: &mut PodSet<'_>, role: &Yaml, port: u16) {
     let service = &common["service"];
     let owner = if role["resources"].is_null() { common } else { role };
     pods.set_runtime(&owner["resources"], &spec["hostNetwork"]);
-    pods.container.runtime.ports.extend(service["serviceType"].text().map(|written| PublishedPort {
+    pods.container.runtime.network.ports.extend(service["serviceType"].text().map(|written| PublishedPort {
         target: port,
         published: None,
         is_udp: false,
@@ -147,7 +147,7 @@ fn variable(spec: &Yaml, name: &str) -> Option<MappedText> {
 /// The `maxmemory` that the operator derives from the memory limit.
 fn maxmemory(pods: &PodSet<'_>) -> Option<MappedText> {
     let field = &pods.resource.spec()["redisConfig"]["maxMemoryPercentOfLimit"];
-    let bytes = pods.container.runtime.memory_limit?.value.checked_mul(number(field)?)? / 100;
+    let bytes = pods.container.runtime.limits.memory?.value.checked_mul(number(field)?)? / 100;
     Some(MappedText::derived(bytes.to_string(), field.span))
 }
 

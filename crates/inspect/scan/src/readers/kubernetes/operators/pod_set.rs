@@ -79,7 +79,8 @@ impl<'a> PodSet<'a> {
     pub(super) fn set_runtime(&mut self, resources: &Yaml, host_network: &Yaml) {
         let network = host_network.is_true().then_some(Spanned::new(NetworkMode::Host, host_network.span));
         // `is_managed` tells rules that the operator chooses the mounts, ports and probes, which we cannot see.
-        self.container.runtime = Runtime { is_managed: true, network, ..runtime::with_limits(resources) };
+        self.container.runtime = Runtime { is_managed: true, ..runtime::with_limits(resources) };
+        self.container.runtime.network.mode = network;
     }
 
     /// Reads a number of pods, shards or replicas. If the field is not a number, the servers are only partly checked.
@@ -215,9 +216,9 @@ impl<'a> PodSet<'a> {
         };
         self.container.runtime.operator_users_note =
             TEMPLATES[self.operator].get("users-note").map(String::as_str);
-        self.container.runtime.namespace = Some(self.resource.namespace_or_default().to_owned());
-        self.container.runtime.is_namespace_assumed = self.resource.namespace.is_none();
-        self.container.runtime.replicas = Some(Spanned::new(self.count, name.span()));
+        self.container.runtime.placement.namespace = Some(self.resource.namespace_or_default().to_owned());
+        self.container.runtime.placement.is_namespace_assumed = self.resource.namespace.is_none();
+        self.container.runtime.placement.replicas = Some(Spanned::new(self.count, name.span()));
         (0..self.count).map_while(|ordinal| self.server(ordinal, loader)).collect()
     }
 
@@ -225,7 +226,7 @@ impl<'a> PodSet<'a> {
     fn server(&self, ordinal: u32, loader: &mut Loader<'_>) -> Option<ExistingServer> {
         let mut container = Container { addresses: self.addresses(ordinal).into(), ..self.container.clone() };
         let [_, name, ..] = self.addresses(ordinal);
-        container.runtime.pod_addresses = vec![ClientAddress::direct(name)];
+        container.runtime.network.pod_addresses = vec![ClientAddress::direct(name)];
         let mut server = container.servers(loader).pop()?;
         if self.is_replicated && ordinal > 0 {
             server.add_config(&self.render("replica"), Syntax::RedisConf, &Process::default(), loader);

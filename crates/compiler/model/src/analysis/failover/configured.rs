@@ -1,19 +1,18 @@
 //! What a spec or configuration files show about a failover: the nodes and their settings. All nodes run, except for
 //! those that a failure takes down.
 
-use cachewright_model::failover::replication_groups;
-use cachewright_model::{Fleet, Node, Server, ServerSet, Topology};
 use cachewright_servers::names::CLUSTER_NODE_TIMEOUT;
 
 use super::{
     Condition, Doubt, Electorate, Evidence, Failover, FailureDomain, Obstacle, ObstacleKind, Watch,
     would_fail_over,
 };
-use crate::nodes::sentinel_set;
+use crate::failover::replication_groups;
+use crate::{Fleet, Node, Server, ServerSet, Topology};
 
 /// A deployment with its sentinels, whose failover can be simulated. Nodes are numbered: a server has its index in
 /// [`Deployment::nodes`], and the sentinels have the numbers after the last server.
-pub(crate) struct ConfiguredSet<'m> {
+pub struct ConfiguredSet<'m> {
     deployment: &'m ServerSet,
     /// The sentinel set. `None` if there is none, or if some of its sentinels are unknown.
     sentinels: Option<&'m ServerSet>,
@@ -31,9 +30,9 @@ struct Failure<'s> {
 }
 
 impl<'m> ConfiguredSet<'m> {
-    pub(crate) fn new(fleet: &Fleet<'m>, deployment: &'m ServerSet) -> Self {
+    pub fn new(fleet: &Fleet<'m>, deployment: &'m ServerSet) -> Self {
         let sentinels = match &deployment.topology {
-            Topology::Sentinel { monitor, .. } => sentinel_set(fleet, &monitor.sentinel_set),
+            Topology::Sentinel { monitor, .. } => fleet.whole_sentinel_set(&monitor.sentinel_set),
             _ => None,
         };
         let mut node_timeouts = Vec::new();
@@ -44,17 +43,17 @@ impl<'m> ConfiguredSet<'m> {
     }
 
     /// The initial primaries, in the order of their shards.
-    pub(crate) fn primaries(&self) -> impl Iterator<Item = usize> {
+    pub fn primaries(&self) -> impl Iterator<Item = usize> {
         self.groups.iter().map(|(primary, _)| *primary)
     }
 
     /// What happens if `primary` dies. That can be any server, because roles change.
-    pub(crate) fn failover(&self, primary: usize) -> Failover {
+    pub fn failover(&self, primary: usize) -> Failover {
         would_fail_over(&Failure { set: self, domain: None }, primary)
     }
 
     /// What happens if `primary` dies together with all nodes in `domain`.
-    pub(crate) fn failover_without(&self, domain: &FailureDomain<'_>, primary: usize) -> Failover {
+    pub fn failover_without(&self, domain: &FailureDomain<'_>, primary: usize) -> Failover {
         would_fail_over(&Failure { set: self, domain: Some(domain) }, primary)
     }
 

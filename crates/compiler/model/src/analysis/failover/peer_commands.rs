@@ -1,7 +1,8 @@
 //! The commands that replicas and sentinels cannot do without, as tested on real servers.
 
-use cachewright_model::users::Permissions;
 use cachewright_servers::names::SLAVEOF;
+
+use crate::users::Permissions;
 
 /// What a replica or a sentinel does on a server or on another sentinel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

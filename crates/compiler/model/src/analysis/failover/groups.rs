@@ -40,3 +40,8 @@ pub fn can_be_primary(set: &ServerSet, node: &Node) -> bool {
     let mut primaries = shards.iter().filter_map(|shard| set.nodes.get(shard.primary));
     primaries.any(|primary| primary.id == node.id)
 }
+
+/// The majority of `all`: how many must agree in an election.
+pub fn majority(all: usize) -> usize {
+    all / 2 + 1
+}

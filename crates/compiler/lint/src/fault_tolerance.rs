@@ -1,102 +1,12 @@
-//! Whether a primary would be replaced: [`would_fail_over`] answers that for every kind of input, from its [`Evidence`].
-//! The evidence of a spec or of files is in `configured`, and that of running servers in `cachewright-analyze`.
-//!
-//! This file has helpers for the rules that read the answer, such as what can fail at once.
-//!
-//! A *failure domain* is a group of hosts that fail together: one machine, or one zone. The key `survives` of a
-//! deployment says which kind of failure it must survive.
-
-mod answer;
-mod clients;
-mod condition;
-mod configured;
-mod peer_commands;
+//! Helpers for the rules that ask what can fail at once, and what a set survives.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use cachewright_diagnostic::{Span, Suggestion};
-use cachewright_model::failover::{can_be_promoted, replication_groups};
+use cachewright_model::failover::{FailureDomain, can_be_promoted, majority, replication_groups};
 use cachewright_model::spec::Survives;
 use cachewright_model::{Fleet, HostId, Monitor, Node, Part, Server, ServerSet, Topology};
 use cachewright_servers::names::{MIN_REPLICAS_MAX_LAG, MIN_REPLICAS_TO_WRITE};
-
-pub use self::answer::{Electorate, Evidence, Failover, Watch, would_fail_over};
-pub use self::clients::{ClientLoss, Effect, client_losses, is_client, works_with_keys};
-pub use self::condition::{
-    Condition, Doubt, Obstacle, ObstacleKind, ObstacleRule, all, any, certainly_fails, whichever,
-};
-pub(crate) use self::configured::ConfiguredSet;
-pub use self::peer_commands::{PeerCommand, PeerTask};
-use super::nodes::sentinel_set;
-
-/// Failure domains are sorted in this order.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
-#[strum(serialize_all = "lowercase")]
-enum DomainKind {
-    Zone,
-    Host,
-}
-
-/// Hosts that fail together.
-pub(super) struct FailureDomain<'m> {
-    kind: DomainKind,
-    name: &'m str,
-    pub(super) hosts: BTreeSet<HostId>,
-}
-
-/// For messages: the host `cache-a`.
-impl fmt::Display for FailureDomain<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the {} `{}`", self.kind, self.name)
-    }
-}
-
-impl FailureDomain<'_> {
-    pub(super) fn contains(&self, node: &Node) -> bool {
-        self.hosts.contains(&node.host)
-    }
-
-    /// For messages: "the failure of the host `cache-a`".
-    pub(super) fn describe_failure(&self) -> String {
-        format!("the failure of {self}")
-    }
-}
-
-/// The hosts that can fail together, by name: each machine, or each zone. A host without a zone counts as its own zone.
-pub(super) fn failure_domains<'m>(
-    fleet: &Fleet<'m>,
-    deployment: &ServerSet,
-    survives: Survives,
-) -> Vec<FailureDomain<'m>> {
-    let set = match &deployment.topology {
-        Topology::Sentinel { monitor, .. } => sentinel_set(fleet, &monitor.sentinel_set.value),
-        _ => None,
-    };
-    let nodes = deployment.nodes.iter().chain(set.map_or(&[][..], |set| &set.nodes));
-    let hosts: BTreeSet<HostId> = nodes.map(|node| node.host).collect();
-    let mut domains: BTreeMap<(DomainKind, &str), FailureDomain<'_>> = BTreeMap::new();
-    for id in hosts {
-        let host = fleet.host(id);
-        let (kind, key, name) = match host.zone() {
-            Some(zone) if survives == Survives::Zone => (DomainKind::Zone, zone, zone),
-            // Hosts with the same address are one machine, which gets the name of the first.
-            _ => (DomainKind::Host, fleet.machine_address(id), host.name.value.as_str()),
-        };
-        let domain = domains.entry((kind, key)).or_insert_with(|| FailureDomain {
-            kind,
-            name,
-            hosts: BTreeSet::new(),
-        });
-        domain.hosts.insert(id);
-    }
-    domains.into_values().collect()
-}
-
-/// The majority of `all`: how many must agree in an election.
-pub(super) fn majority(all: usize) -> usize {
-    all / 2 + 1
-}
 
 /// Help text for a cluster in which one host or zone has at least half of the primaries. `places` is the number of
 /// hosts or zones, depending on `kind`.
@@ -218,7 +128,7 @@ pub(super) fn monitored_deployments<'m>(
 ) -> impl Iterator<Item = (&'m ServerSet, &'m Monitor, &'m ServerSet)> {
     fleet.servers().filter_map(|deployment| {
         let Topology::Sentinel { monitor, .. } = &deployment.topology else { return None };
-        let set = sentinel_set(fleet, &monitor.sentinel_set.value)?;
+        let set = fleet.whole_sentinel_set(&monitor.sentinel_set.value)?;
         Some((deployment, monitor, set))
     })
 }

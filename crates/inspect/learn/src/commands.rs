@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cachewright_live::ClientError;
+use cachewright_live::redis::RedisClient;
 use cachewright_servers::catalog::{FactChanges, FactTable, Target, acl};
 use redis::Value;
 
-use super::report::{Aspect, CatalogComparison};
-use crate::ClientError;
-use crate::redis::RedisClient;
+use crate::report::{Aspect, CatalogComparison};
 
 /// The commands that were added, removed or moved to other ACL categories, compared with the catalog.
-pub(super) fn learn(
+pub(crate) fn learn(
     server: &mut RedisClient,
     target: &Target,
     report: &mut CatalogComparison,

@@ -15,7 +15,6 @@ use std::iter::{once, repeat_n};
 use std::time::Duration;
 
 use cachewright_diagnostic::pluralize;
-use cachewright_model::failover::MIN_PRIMARIES;
 use cachewright_servers::names::{
     CLUSTER_NODE_TIMEOUT, CLUSTER_REPLICA_NO_FAILOVER, CLUSTER_REPLICA_VALIDITY_FACTOR, MIN_REPLICAS_MAX_LAG,
     MIN_REPLICAS_TO_WRITE, REPL_PING_REPLICA_PERIOD, REPLICA_PRIORITY,
@@ -25,6 +24,7 @@ use super::condition::{
     Condition, Doubt, Obstacle, ObstacleKind, Shortfall, all, any, at_least, certainly_fails, whichever,
 };
 use super::majority;
+use crate::failover::MIN_PRIMARIES;
 
 /// A cluster replica waits up to this long before it asks for votes (`clusterHandleSlaveFailover`).
 const ELECTION_DELAY_MS: u64 = 1000;

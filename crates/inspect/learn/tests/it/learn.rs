@@ -3,7 +3,7 @@
 //! The test damages a copy of the catalog, which holds what cachewright knows about each version. It then checks that
 //! `learn` finds exactly those entries, and restores them to what the built-in catalog says.
 
-use cachewright_live::learn::{facts_file, learn_from_binary};
+use cachewright_learn::{facts_file, learn_from_binary};
 use cachewright_servers::catalog::{
     Catalog, ConfigGetVisibility, DirectiveFacts, FactChanges, FactTable, LearnedFacts, NumericRange,
     ValueKind, Version, acl, directive, directives,

@@ -9,6 +9,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use cachewright_live::ClientError;
+use cachewright_live::redis::RedisClient;
 use cachewright_model::spec::secrets::may_hold_secret;
 use cachewright_servers::catalog::{
     ConfigGetVisibility, Directive, DirectiveFacts, Engine, FactChanges, FactTable, MissingFeatureBehavior,
@@ -17,17 +19,15 @@ use cachewright_servers::catalog::{
 use cachewright_servers::names::TLS_PORT;
 use serde_json::json;
 
-use super::config_set::{ConfigSetProbe, ProbeResult};
-use super::report::{Aspect, CatalogComparison};
-use super::values::ValueDomain;
-use super::{config_file, config_info};
-use crate::ClientError;
-use crate::redis::RedisClient;
+use crate::config_set::{ConfigSetProbe, ProbeResult};
+use crate::report::{Aspect, CatalogComparison};
+use crate::values::ValueDomain;
+use crate::{config_file, config_info};
 
-pub(super) struct SettingsLearner<'a> {
-    pub(super) server: &'a mut RedisClient,
-    pub(super) target: Target,
-    pub(super) report: &'a mut CatalogComparison,
+pub(crate) struct SettingsLearner<'a> {
+    pub(crate) server: &'a mut RedisClient,
+    pub(crate) target: Target,
+    pub(crate) report: &'a mut CatalogComparison,
 }
 
 /// The visibility and current value of each setting, by name.
@@ -63,7 +63,7 @@ struct ProbedSetting {
 impl SettingsLearner<'_> {
     /// Probes every setting with `CONFIG SET` or a configuration file. The `overridden` settings were set at startup,
     /// so their values are not defaults.
-    pub(super) fn learn(mut self, binary: &Path, overridden: &[&str]) -> Result<FactChanges, ClientError> {
+    pub(crate) fn learn(mut self, binary: &Path, overridden: &[&str]) -> Result<FactChanges, ClientError> {
         let mut names = self.query_settings()?;
         // Some versions accept any name in a file, because a module may define it.
         let rejects_unknown_names =
@@ -84,7 +84,7 @@ impl SettingsLearner<'_> {
     }
 
     /// Learns which settings exist, without probing their values.
-    pub(super) fn learn_read_only(mut self) -> Result<FactChanges, ClientError> {
+    pub(crate) fn learn_read_only(mut self) -> Result<FactChanges, ClientError> {
         let names = self.query_settings()?;
         let NameComparison { mut changes, settings } = self.compare_names(names, NameCoverage::ConfigGet);
         let mut described = config_info::query(self.server)?;

@@ -4,14 +4,15 @@ use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use super::config_set::ProbeResult;
-use crate::ClientError;
+use cachewright_live::ClientError;
+
+use crate::config_set::ProbeResult;
 
 /// Every known version rejects the first line. The second is a fallback for future versions.
 const INVALID_LINES: &str = "rdbcompression ?\nno-such-setting ?\n";
 
 /// Finds out whether `binary` accepts the line `name value` in a file. `value` is not quoted, so several words become several arguments.
-pub(super) fn probe(binary: &Path, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
+pub(crate) fn probe(binary: &Path, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
     let io_error = |error: std::io::Error| ClientError::Unusable(format!("{}: {error}", binary.display()));
     let mut command = Command::new(binary);
     command.arg("-").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());

@@ -13,15 +13,13 @@ mod values;
 
 use std::path::Path;
 
+use cachewright_live::redis::{Credentials, RedisClient};
+use cachewright_live::{Address, ClientError, Identity, Protocol, STARTUP_SETTINGS, TempServer};
 use cachewright_servers::catalog::{Catalog, LearnedFacts, Target, VersionRange, supported_minors};
 
 pub use self::facts_file::{FACTS_FILE_HEADER, facts_file, parameters_file};
 pub use self::report::{Aspect, CatalogComparison};
 use self::settings::SettingsLearner;
-use crate::TempServer;
-use crate::redis::{Credentials, RedisClient};
-use crate::temp_server::STARTUP_SETTINGS;
-use crate::{Address, ClientError, Identity, Protocol};
 
 /// Starts a server on loopback in a temporary directory, probes it and stops it. Returns the differences from
 /// `baseline`, which defaults to the built-in catalog.

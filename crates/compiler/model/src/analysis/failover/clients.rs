@@ -4,11 +4,10 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use cachewright_model::users::{
-    AccessDifference, AclSelector, DEFAULT_USER, User, UserDifference, Users, compare_users,
-};
 use cachewright_servers::catalog::acl::CatalogCommand;
 use cachewright_servers::text::acl::AclRule;
+
+use crate::users::{AccessDifference, AclSelector, DEFAULT_USER, User, UserDifference, Users, compare_users};
 
 /// Nearly every application sends these.
 const BASIC_COMMANDS: [&str; 2] = ["get", "set"];

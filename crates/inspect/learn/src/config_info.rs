@@ -3,15 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use cachewright_live::ClientError;
+use cachewright_live::redis::RedisClient;
 use cachewright_servers::catalog::FactTable;
 use redis::Value;
 use serde_json::json;
 
-use crate::ClientError;
-use crate::redis::RedisClient;
-
 /// The server's own description of its settings, by name; empty if it does not have the command.
-pub(super) fn query(server: &mut RedisClient) -> Result<BTreeMap<String, FactTable>, ClientError> {
+pub(crate) fn query(server: &mut RedisClient) -> Result<BTreeMap<String, FactTable>, ClientError> {
     match server.command(&["CONFIG", "INFO", "*"]) {
         Ok(Value::Array(settings)) => Ok(settings.iter().filter_map(parse_setting).collect()),
         Ok(_) | Err(ClientError::Rejected(_)) => Ok(BTreeMap::new()),

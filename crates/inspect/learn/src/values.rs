@@ -1,16 +1,16 @@
 //! Infers which values a setting accepts from the server's error messages. These come from `numericBoundaryCheck` and
 //! the setters in config.c, and have not changed since 6.0.
 
+use cachewright_live::ClientError;
 use cachewright_servers::catalog::{DirectiveFacts, EnumWord, NumericRange, ValueKind, ValueUnit};
 use serde_json::{Value, json};
 
-use super::config_set::ProbeResult;
-use super::report::Aspect;
-use crate::ClientError;
+use crate::config_set::ProbeResult;
+use crate::report::Aspect;
 
 /// The set of values that a setting accepts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum ValueDomain {
+pub(crate) enum ValueDomain {
     Bool,
     /// Enum values, and whether several can be combined.
     Enum(Vec<String>, bool),
@@ -20,7 +20,7 @@ pub(super) enum ValueDomain {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum NumberFormat {
+pub(crate) enum NumberFormat {
     Integer,
     Octal,
     Memory,
@@ -30,7 +30,7 @@ pub(super) enum NumberFormat {
 
 impl ValueDomain {
     /// `None` for kinds that cannot be inferred from error messages.
-    pub(super) fn from_kind(kind: ValueKind) -> Option<Self> {
+    pub(crate) fn from_kind(kind: ValueKind) -> Option<Self> {
         match kind {
             ValueKind::Bool => Some(ValueDomain::Bool),
             ValueKind::Enum(words) => Some(ValueDomain::Enum(names(words), false)),
@@ -50,7 +50,7 @@ impl ValueDomain {
     }
 
     /// Sends invalid and extreme values to `probe`, and parses the errors. `known` is the domain that the catalog expects.
-    pub(super) fn infer(
+    pub(crate) fn infer(
         known: Option<&ValueDomain>,
         mut probe: impl FnMut(&str) -> Result<ProbeResult, ClientError>,
     ) -> Result<Self, ClientError> {
@@ -119,7 +119,7 @@ impl ValueDomain {
         })
     }
 
-    pub(super) const fn aspect(&self) -> Aspect {
+    pub(crate) const fn aspect(&self) -> Aspect {
         match self {
             ValueDomain::Bool | ValueDomain::Text => Aspect::Kinds,
             ValueDomain::Enum(..) => Aspect::Enums,
@@ -128,7 +128,7 @@ impl ValueDomain {
     }
 
     /// The `kind` field for `schemas/directives.toml`. Units cannot be probed, so they are copied from `known`.
-    pub(super) fn to_kind_field(&self, known: Option<&DirectiveFacts>) -> Value {
+    pub(crate) fn to_kind_field(&self, known: Option<&DirectiveFacts>) -> Value {
         match self {
             ValueDomain::Bool => json!("bool"),
             ValueDomain::Text => json!({ "text": {} }),

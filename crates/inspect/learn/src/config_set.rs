@@ -1,14 +1,13 @@
 //! Probes a running server with `CONFIG SET`, leaving its configuration unchanged.
 
+use cachewright_live::ClientError;
+use cachewright_live::redis::RedisClient;
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{ACTIVEREHASHING, RDBCOMPRESSION};
 
-use crate::ClientError;
-use crate::redis::RedisClient;
-
 /// How a server responded to a setting and value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum ProbeResult {
+pub(crate) enum ProbeResult {
     Accepted,
     /// Contains the server's error message.
     Rejected(String),
@@ -22,7 +21,7 @@ pub(super) enum ProbeResult {
 
 impl ProbeResult {
     /// The server's error message, if it has rejected the value.
-    pub(super) fn into_rejection(self) -> Option<String> {
+    pub(crate) fn into_rejection(self) -> Option<String> {
         match self {
             ProbeResult::Rejected(message) => Some(message),
             _ => None,
@@ -30,19 +29,19 @@ impl ProbeResult {
     }
 }
 
-pub(super) struct ConfigSetProbe<'a> {
+pub(crate) struct ConfigSetProbe<'a> {
     server: &'a mut RedisClient,
     /// Whether `CONFIG SET` validates all pairs before it applies any (Redis 7.0 and later, and Valkey). Only then is
     /// it safe to try arbitrary values.
-    pub(super) is_atomic: bool,
+    pub(crate) is_atomic: bool,
 }
 
 impl<'a> ConfigSetProbe<'a> {
-    pub(super) fn new(server: &'a mut RedisClient, version: Version) -> Self {
+    pub(crate) fn new(server: &'a mut RedisClient, version: Version) -> Self {
         ConfigSetProbe { server, is_atomic: version >= Version::new(7, 0, 0) }
     }
 
-    pub(super) fn probe(&mut self, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
+    pub(crate) fn probe(&mut self, name: &str, value: &str) -> Result<ProbeResult, ClientError> {
         if self.is_atomic { self.probe_with_guard(name, value) } else { self.probe_and_restore(name, value) }
     }
 
