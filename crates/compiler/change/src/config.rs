@@ -1,6 +1,7 @@
 //! Turns the differences between two configurations into changes. Every command gets its changes of settings, modules
 //! and users from here, so they have the same risks wherever the two configurations come from.
 
+use cachewright_model::users::UsersOrigin;
 use cachewright_model::{Differences, Listeners, ModuleDifference, ServerConfig, compare};
 use cachewright_servers::catalog::Version;
 use cachewright_servers::names::{
@@ -40,10 +41,14 @@ pub fn from_differences(differences: Differences<'_>, old: &ServerConfig, new: &
     // If `requirepass` differs, the password of the default user does too. Report it only once.
     let requirepass =
         changes.iter_mut().find(|change| change.class.is_drift() && change.is_setting(REQUIREPASS));
-    let requirepass_differs = requirepass.is_some();
+    // That does not hold for an edit that moves the password between the setting and the user.
+    let is_moved = old.users.origin != UsersOrigin::Reported
+        && [old, new].into_iter().any(settings::is_replaced_by_users);
+    let requirepass_differs = requirepass.is_some() && !is_moved;
     // With an ACL file, the setting has no risk of its own, but what replaces it may.
     if let Some(change) = requirepass
         && change.hazard.is_none()
+        && !is_moved
     {
         change.hazard = users::default_login_hazard(&differences.users);
     }

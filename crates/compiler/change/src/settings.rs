@@ -6,10 +6,10 @@
 use cachewright_model::peers::Address;
 use cachewright_model::users::{DEFAULT_USER, UsersOrigin};
 use cachewright_model::{
-    ConfigValue, Derivation, Origin, ServerConfig, Service, Setting, SettingDifference, SettingKey,
-    UnknownValue,
+    Candidates, ConfigValue, Derivation, Origin, ServerConfig, Service, Setting, SettingDifference,
+    SettingKey, UnknownValue, User,
 };
-use cachewright_servers::catalog::{directive, module};
+use cachewright_servers::catalog::{Version, directive, module};
 use cachewright_servers::names::{
     ACLFILE, AOF_TIMESTAMP_ENABLED, AOF_USE_RDB_PREAMBLE, APPENDFILENAME, APPENDFSYNC, APPENDONLY,
     AUTO_AOF_REWRITE_MIN_SIZE, AUTO_AOF_REWRITE_PERCENTAGE, CLUSTER_CONFIG_FILE, DBFILENAME, DIR, MAXCLIENTS,
@@ -23,7 +23,7 @@ use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, ServerCom
 use super::users::ANONYMOUS_ACCESS_NOTE;
 use super::wording::{setting_name, setting_values};
 use super::{REPLICATION_LOGIN, State, cost};
-use crate::risks::{Harm, later_hazard, setting_hazard};
+use crate::risks::{Harm, later_hazard, possible_hazard, rules_out};
 
 /// The note for a running cache that stops saving.
 pub const RESTARTS_COLD: &str = "the cache keeps its keys now, but will restart cold, so that it cannot serve old values \
@@ -62,6 +62,17 @@ pub(super) fn changes(difference: &SettingDifference, old: &ServerConfig, new: &
         }
         _ => vec![comparison.change()],
     }
+}
+
+fn has_users(config: &ServerConfig) -> bool {
+    config.text(ACLFILE).is_some() || config.users.are_rendered_lines
+}
+
+/// Whether a server has no `requirepass` because its default user has passwords of its own.
+pub(super) fn is_replaced_by_users(config: &ServerConfig) -> bool {
+    let has_passwords = |user: &User| user.can_log_in() && !user.is_open();
+    config.in_effect(REQUIREPASS).value == ConfigValue::Unset
+        && config.users.get(DEFAULT_USER).is_some_and(has_passwords)
 }
 
 fn is_not_understood(entry: &Setting) -> bool {
@@ -139,8 +150,7 @@ impl SettingComparison<'_> {
             return Change::new(subject, ChangeClass::Changed, wanted, live);
         }
         let class = if new.origin.is_configured() { ChangeClass::Changed } else { ChangeClass::NotInSpec };
-        let hazards = [setting_hazard(self.new.kind, key, &old.value, &new.value), self.later_hazard()];
-        let mut hazard = hazards.into_iter().flatten().reduce(Hazard::and);
+        let mut hazard = self.hazard_for_all_candidates();
         // The warning would be about values that the server may not have.
         if hazard.is_some()
             && !self.is_running()
@@ -151,13 +161,61 @@ impl SettingComparison<'_> {
         }
         let change = Change { hazard, ..Change::new(self.subject(), class, wanted, live) };
         let change = change.action(cost::action(self.difference, self.new)).with_span(new.place());
-        self.adjust_special_setting(change)
+        let mut change = self.adjust_special_setting(change);
+        if self.difference.candidates.contains(&Candidates::Any) {
+            change.hazard = change.hazard.map(|_| Harm::UnknownValue.hazard());
+        }
+        change
+    }
+
+    /// The hazard of the edit. If it depends on a version that is only assumed, the warning says on which.
+    fn hazard_for_all_candidates(&self) -> Option<Hazard> {
+        let SettingDifference { old, new, candidates, .. } = self.difference;
+        let unknown = ConfigValue::Unknown(UnknownValue::VaryingDefault);
+        let by_version: Vec<(Version, Option<Hazard>)> = match candidates {
+            [Candidates::Any, _] => return self.hazard([&unknown, &new.value]),
+            [_, Candidates::Any] => return self.hazard([&old.value, &unknown]),
+            [Candidates::ByVersion(defaults), _] => {
+                defaults.iter().map(|(since, value)| (*since, self.hazard([value, &new.value]))).collect()
+            }
+            [_, Candidates::ByVersion(defaults)] => {
+                defaults.iter().map(|(since, value)| (*since, self.hazard([&old.value, value]))).collect()
+            }
+            [Candidates::One, Candidates::One] => return self.hazard([&old.value, &new.value]),
+        };
+        let mut spans: Vec<_> = by_version.chunk_by(|a, b| a.1 == b.1).map(|same| &same[0]).collect();
+        let engine = self.new.target.engine.title();
+        let condition = match spans[..] {
+            [(_, hazard)] => return hazard.clone(),
+            [(_, None), (since, Some(_))] => {
+                format!("if it runs {engine} {}.{} or later", since.major, since.minor)
+            }
+            [(_, Some(_)), (since, None)] => {
+                format!("if it runs a version before {engine} {}.{}", since.major, since.minor)
+            }
+            _ => format!("on some versions of {engine}"),
+        };
+        spans.retain(|(_, hazard)| hazard.is_some());
+        let hazard = spans.last()?.1.clone()?;
+        Some(Hazard { warning: format!("{condition}: {}", hazard.warning), ..hazard })
+    }
+
+    /// The hazard of a change from one value to another.
+    fn hazard(&self, [old, new]: [&ConfigValue; 2]) -> Option<Hazard> {
+        if old == new && self.difference.candidates != [Candidates::One, Candidates::One] {
+            return None;
+        }
+        let key = &self.difference.key;
+        let is_ruled_out = |risk| rules_out([self.old, self.new], key.name(), risk);
+        let hazards =
+            [possible_hazard(self.new.kind, key, [old, new], &is_ruled_out), self.later_hazard(old, new)];
+        hazards.into_iter().flatten().reduce(Hazard::and)
     }
 
     /// How an edit makes a later failure worse. A running server that gets the value of its spec back needs no second
     /// review, so `drift` can still print the command.
-    fn later_hazard(&self) -> Option<Hazard> {
-        let SettingDifference { key, old, new, .. } = self.difference;
+    fn later_hazard(&self, old: &ConfigValue, new: &ConfigValue) -> Option<Hazard> {
+        let key = &self.difference.key;
         let has_no_effect = match key.name() {
             STOP_WRITES_ON_BGSAVE_ERROR => self.new.saves_snapshots() == Some(false),
             AOF_TIMESTAMP_ENABLED
@@ -169,7 +227,7 @@ impl SettingComparison<'_> {
         if self.is_running() || has_no_effect {
             return None;
         }
-        later_hazard(self.new.kind, key, &old.value, &new.value)
+        later_hazard(self.new.kind, key, old, new)
     }
 
     /// Whether the setting belongs to a feature that is off on one side. If the edit turns the feature on or off, that
@@ -228,12 +286,23 @@ impl SettingComparison<'_> {
     /// password.
     fn requirepass_change(&self, mut change: Change) -> Change {
         // If there are ACL users, they decide who can log in, and not `requirepass`.
-        let has_users = self.new.text(ACLFILE).is_some() || self.new.users.are_rendered_lines;
+        let has_users = has_users(self.new);
+        if !self.is_running() {
+            for (value, config) in [(&mut change.live, self.old), (&mut change.wanted, self.new)] {
+                if is_replaced_by_users(config) {
+                    *value = ComparedValue::Text("(passwords of the user default)".to_owned());
+                }
+            }
+        }
         let stays_closed = self.new.users.get(DEFAULT_USER).is_some_and(|user| !user.is_open());
         match (&self.difference.old.value, &self.difference.new.value) {
             // CONFIG SET would remove all passwords of the default user, and let everyone in.
             (_, ConfigValue::Unset) if (has_users || stays_closed) && !self.only_opens_default_user() => {
                 Change { hazard: None, ..change.action(Action::Restart) }
+            }
+            // The change of the default user's passwords has the risk.
+            (ConfigValue::Unset, _) if !self.is_running() && is_replaced_by_users(self.old) => {
+                Change { hazard: None, ..change }
             }
             // The server has no password so far: anyone can use it, and it would reject `AUTH`.
             (ConfigValue::Unset, _) if !has_users => {

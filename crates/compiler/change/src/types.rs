@@ -229,6 +229,10 @@ pub enum ComparedValue {
     RefusesWrites(&'static str),
     /// Anything else that a running server reports about itself or its peers.
     State(State),
+    /// A setting that is not set, and whose default depends on a version that is not stated.
+    NotSet,
+    /// A setting or user that is not in what was read. A part of the input that could not be read may have it.
+    NotSetHere,
     Absent,
     Unknown,
 }
@@ -274,6 +278,8 @@ impl fmt::Display for ComparedValue {
             }
             ComparedValue::RefusesWrites(code) => write!(f, "refuses writes ({code})"),
             ComparedValue::State(state) => write!(f, "{state}"),
+            ComparedValue::NotSet => f.write_str("(not set)"),
+            ComparedValue::NotSetHere => f.write_str("(not set here)"),
             ComparedValue::Absent => f.write_str("(none)"),
             ComparedValue::Unknown => f.write_str("(unknown)"),
         }

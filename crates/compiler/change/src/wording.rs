@@ -3,7 +3,9 @@
 use std::fmt;
 
 use cachewright_diagnostic::output::help;
-use cachewright_model::{ConfigValue, NodeKind, Origin, ServerConfig, Setting, SettingDifference};
+use cachewright_model::{
+    Candidates, ConfigValue, NodeKind, Origin, ServerConfig, Setting, SettingDifference,
+};
 use cachewright_servers::catalog::directive;
 use cachewright_servers::value::Value;
 
@@ -37,7 +39,14 @@ pub(super) fn setting_values(
     if difference.old.is_confidential || difference.new.is_confidential {
         return [ComparedValue::Unknown, ComparedValue::Unknown];
     }
-    [shown_value(&difference.old, difference, old), shown_value(&difference.new, difference, new)]
+    let [old_candidates, new_candidates] = &difference.candidates;
+    [(&difference.old, old_candidates, old), (&difference.new, new_candidates, new)].map(
+        |(entry, candidates, config)| match candidates {
+            Candidates::One => shown_value(entry, difference, config),
+            Candidates::ByVersion(_) => ComparedValue::NotSet,
+            Candidates::Any => ComparedValue::NotSetHere,
+        },
+    )
 }
 
 /// One side of a difference. `config` is the configuration that `entry` is from.

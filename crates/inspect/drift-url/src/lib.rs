@@ -4,6 +4,10 @@
 //! Both build a [`Comparison`]. A [`FoundServer`] is a running server, and a [`Fleet`] is a model that was built from other
 //! sources than a spec. In each `compare(running, wanted)`, `old` is the running server's value and `new` the reference's.
 
+mod announced;
+
+use std::collections::BTreeMap;
+
 use cachewright_change::running::{
     NodeReport, certificate, check_working_dir, compare_version, expect_options_of_units, hidden_settings,
     serving,
@@ -80,9 +84,15 @@ pub struct Comparison<'m> {
     pub nodes: Vec<NodeReport<'m>>,
     pub connections: Vec<ConnectionDetails>,
     pub labels: Vec<NodeLabel>,
+    /// The announced addresses that lead elsewhere, by the address at which their server was read.
+    misdirections: BTreeMap<String, Change>,
 }
 
 impl<'m> Comparison<'m> {
+    fn new(discovery: &Discovery) -> Self {
+        Comparison { misdirections: announced::misdirections(discovery), ..Comparison::default() }
+    }
+
     /// Adds a server to the report. `changes` gets its running configuration, and is only called if that could be read.
     fn add(
         &mut self,
@@ -94,6 +104,7 @@ impl<'m> Comparison<'m> {
         let outcome = server.state.config().map(|running| {
             let mut changes = changes(running);
             changes.extend(state_changes(&server.state));
+            changes.extend(self.misdirections.remove(&server.network_address().to_string()));
             if let Some(served) = server.state.certificate() {
                 let now = time::OffsetDateTime::now_utc();
                 changes.extend(certificate::overdue(served, "make the server load them", now));
@@ -162,7 +173,7 @@ pub fn compare_with_files<'m>(
         ));
     }
     pairs.sort_by_key(|(_, node)| input_name(files, node));
-    let mut comparison = Comparison::default();
+    let mut comparison = Comparison::new(discovery);
     for (server, node) in pairs {
         let label = NodeLabel { set: input_name(files, &node), reference: "file".to_owned() };
         comparison.add(server, node, label, |running| {
@@ -312,7 +323,7 @@ fn role_change(found: &FoundServer, file: &ServerConfig) -> Option<Change> {
 /// `discovery` that could be read, at least one.
 pub fn compare_with_peers<'m>(running: &'m Fleet, discovery: &Discovery) -> Comparison<'m> {
     let nodes: Vec<AnyNode<'m>> = AnyNode::all(&running.model).collect();
-    let mut comparison = Comparison::default();
+    let mut comparison = Comparison::new(discovery);
     for set in discovery.sets() {
         let mut members: Vec<&FoundServer> =
             set.members.iter().map(|index| &discovery.servers[*index]).collect();
@@ -383,7 +394,7 @@ fn changes_from_peer(server: &FoundServer, reference: &FoundServer) -> Vec<Chang
 
     let mut differences = compare(own, other);
     // A setting that only one of the two versions has is no drift.
-    differences.settings.retain(|SettingDifference { key, old, new, is_certain }| {
+    differences.settings.retain(|SettingDifference { key, old, new, is_certain, .. }| {
         let is_in_both = [old, new].iter().all(|entry| entry.value != ConfigValue::Unsupported);
         *is_certain && is_in_both && !SETTINGS_OF_ONE_NODE.contains(&key.name())
     });

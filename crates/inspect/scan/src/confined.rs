@@ -156,6 +156,9 @@ fn expect_manifest(real_path: &Path, text: &str) -> Result<(), FileError> {
 
 /// Accepts any YAML file. Diagnostics only point at the keys that a chart reads, and a syntax error is not quoted.
 fn expect_values(real_path: &Path) -> Result<(), FileError> {
+    if real_path.ends_with("Chart.lock") {
+        return Ok(());
+    }
     let is_yaml = matches!(extension(real_path), "yaml" | "yml" | "gotmpl");
     is_yaml.ok_or(FileError::UnexpectedContent("the values of a chart"))
 }

@@ -45,6 +45,7 @@ pub(super) fn changes(old: &Stack, new: &Stack, new_servers: &mut Vec<NewServers
             // A new cache.
             None if cache.is_server => {
                 new_servers.push(NewServers {
+                    outline: None,
                     deployment: cache.name.value.clone(),
                     name: cache.name.value.clone(),
                     addresses: Vec::new(),

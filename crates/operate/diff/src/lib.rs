@@ -11,7 +11,7 @@
 //! | to change | edit |
 //! |---|---|
 //! | how the two inputs are loaded; the environments of a repository | `sides/`; `repository.rs` |
-//! | which nodes of two specs are the same; which servers of two other files | `nodes.rs`; `existing.rs` |
+//! | which nodes of two specs are the same; which servers of two other files | `nodes.rs`; `existing/pairing.rs` |
 //! | which findings of `check` an edit adds or silences | `findings.rs` |
 //! | the container or unit around a server; the keys that no reader interprets | `runtime.rs`; `keys.rs` |
 //! | what an edit costs on a platform | `platforms.rs` |
@@ -69,13 +69,13 @@ mod summary;
 mod upgrade;
 mod versions;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::{Change, ChangeClass, Subject, backup, config, order, safeguards};
 use cachewright_diagnostic::Tag;
 use cachewright_model::sizing::footprint::container_memory;
 use cachewright_model::spec::SecretRef;
-use cachewright_model::{AnyNode, Backup, Model, NoSecrets, ServerConfig};
+use cachewright_model::{AnyNode, Backup, Model, NoSecrets, NodeId, ServerConfig};
 pub use cachewright_plan::DiffSide;
 use cachewright_plan::same_servers;
 use cachewright_servers::catalog::Target;
@@ -100,6 +100,8 @@ pub struct Diff<'m> {
     pub diagnostics: Vec<Findings>,
     /// Where the new nodes are reached, and with which login.
     pub new_servers: Vec<NewServers>,
+    /// Without a spec: the service, workload, unit or file that declares each node, by its deployment and its name.
+    pub workloads: BTreeMap<String, BTreeMap<NodeId, String>>,
 }
 
 #[derive(Debug)]
@@ -234,7 +236,7 @@ fn diff_models<'m>(
     }
 
     let mut diff =
-        Diff::from_pairs(nodes::NodePairs::new(old, new, same_servers, &[], &skipped_groups), compare_nodes);
+        Diff::from_pairs(nodes::NodePairs::new(old, new, same_servers, &skipped_groups), compare_nodes);
     groups::add_changes(old, new, &skipped_groups, &mut diff);
     diff.deployments.extend(deployment_files);
     diff.deployments.retain(|(name, _)| !skipped_groups.contains(name));

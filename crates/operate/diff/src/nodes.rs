@@ -17,25 +17,20 @@ pub(super) struct NodePairs<'m> {
     pub(super) removed: Vec<AnyNode<'m>>,
 }
 
-/// Computes the key by which old and new nodes are paired.
-pub(super) type MatchKey<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> String + 'k;
+/// Computes the key by which old and new nodes are paired. A node without one is not paired.
+pub(super) type MatchKey<'k, 'm> = dyn Fn(&Model, &AnyNode<'m>) -> Option<String> + 'k;
 
 impl<'m> NodePairs<'m> {
-    /// Starts with the `known` pairs. Matches the other nodes by each of `identities`, then by name, then by address and
+    /// Starts with the `known` pairs. Matches the other nodes by name, then by address and
     /// port, then by deployment and host. The groups in `skipped` are left out.
     pub(super) fn new(
         old: &'m Model,
         new: &'m Model,
         known: &[(AnyNode<'m>, AnyNode<'m>)],
-        identities: &[Box<MatchKey<'_, 'm>>],
+
         skipped: &[String],
     ) -> Self {
-        // At first, all nodes are unmatched. Each pass moves the pairs that it finds to `matched`.
-        let mut pairs = NodePairs {
-            matched: Vec::new(),
-            added: nodes_except(new, skipped),
-            removed: nodes_except(old, skipped),
-        };
+        let mut pairs = NodePairs::unmatched(old, new, skipped);
         pairs.matched.extend(known.iter().filter(|(old_node, new_node)| {
             old_node.kind() == new_node.kind()
                 && !skipped.contains(&old_node.group_dir())
@@ -45,14 +40,29 @@ impl<'m> NodePairs<'m> {
             pairs.matched.iter().map(|(old_node, new_node)| (old_node.name(), new_node.name())).unzip();
         pairs.removed.retain(|node| !old_names.contains(&node.name()));
         pairs.added.retain(|node| !new_names.contains(&node.name()));
-        for key in identities {
-            pairs.match_by(key.as_ref(), old, new);
-        }
-        pairs.match_by(&|_, node| node.name(), old, new);
-        pairs.match_by(&|model, node| format!("{}:{}", address(model, node), port(node)), old, new);
-        pairs.match_by(&|model, node| format!("{} {}", node.group_dir(), address(model, node)), old, new);
-        pairs.matched.sort_by_key(|(_, new_node)| (new_node.group_dir(), new_node.id().clone()));
+
+        pairs.match_by(&|_, node| Some(node.name()), old, new);
+        pairs.match_by(&|model, node| Some(format!("{}:{}", address(model, node), port(node))), old, new);
+        pairs.match_by(
+            &|model, node| Some(format!("{} {}", node.group_dir(), address(model, node))),
+            old,
+            new,
+        );
+        pairs.sort();
         pairs
+    }
+
+    /// All nodes, without any pair so far. The groups in `skipped` are left out.
+    pub(super) fn unmatched(old: &'m Model, new: &'m Model, skipped: &[String]) -> Self {
+        NodePairs {
+            matched: Vec::new(),
+            added: nodes_except(new, skipped),
+            removed: nodes_except(old, skipped),
+        }
+    }
+
+    pub(super) fn sort(&mut self) {
+        self.matched.sort_by_key(|(_, new_node)| (new_node.group_dir(), new_node.id().clone()));
     }
 
     /// The groups of the old input that still have a node after the edit.
@@ -66,13 +76,15 @@ impl<'m> NodePairs<'m> {
     }
 
     /// Pairs the unmatched nodes that have the same key, if both specs have the same number and kind of them.
-    fn match_by(&mut self, key: &MatchKey<'_, 'm>, old: &Model, new: &Model) {
+    pub(super) fn match_by(&mut self, key: &MatchKey<'_, 'm>, old: &Model, new: &Model) {
         let mut old_by_key = group_by_key(key, old, std::mem::take(&mut self.removed));
         for (value, mut new_nodes) in group_by_key(key, new, std::mem::take(&mut self.added)) {
-            let can_pair = old_by_key.get(&value).is_some_and(|old_nodes| {
-                old_nodes.len() == new_nodes.len()
-                    && old_nodes.first().map(|node| node.kind()) == new_nodes.first().map(|node| node.kind())
-            });
+            let can_pair = value.is_some()
+                && old_by_key.get(&value).is_some_and(|old_nodes| {
+                    old_nodes.len() == new_nodes.len()
+                        && old_nodes.first().map(|node| node.kind())
+                            == new_nodes.first().map(|node| node.kind())
+                });
             if can_pair && let Some(mut old_nodes) = old_by_key.remove(&value) {
                 // Several nodes on a host keep their order when all ports change.
                 old_nodes.sort_by_key(port);
@@ -94,8 +106,8 @@ fn group_by_key<'m>(
     key: &MatchKey<'_, 'm>,
     model: &Model,
     nodes: Vec<AnyNode<'m>>,
-) -> BTreeMap<String, Vec<AnyNode<'m>>> {
-    let mut groups = BTreeMap::<String, Vec<AnyNode<'m>>>::new();
+) -> BTreeMap<Option<String>, Vec<AnyNode<'m>>> {
+    let mut groups = BTreeMap::<Option<String>, Vec<AnyNode<'m>>>::new();
     for node in nodes {
         groups.entry(key(model, &node)).or_default().push(node);
     }

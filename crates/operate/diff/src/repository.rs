@@ -68,6 +68,8 @@ impl From<InvalidSide> for Obstacle {
 /// The comparison of one environment in two revisions.
 pub struct EnvironmentDiff {
     path: PathBuf,
+    /// See [`EnvironmentReport::edited_files`].
+    edited_files: Vec<String>,
     status: Status,
     /// `None` if nothing has changed.
     sides: Result<Option<Sides>, Obstacle>,
@@ -171,6 +173,10 @@ fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) ->
     | EnvironmentPair::Deleted(environment)
     | EnvironmentPair::Kept { new: environment, .. }) = &pair;
     let format = environment.format;
+    let edited_files = match &pair {
+        EnvironmentPair::Kept { old, new } if format.is_some() => new.files_edited_since(old),
+        _ => Vec::new(),
+    };
     let (path, status, old, new) = match pair {
         EnvironmentPair::New(new) => (new.name(), Status::New, None, Some(new.content)),
         EnvironmentPair::Deleted(old) => (old.name(), Status::Deleted, Some(old.content), None),
@@ -209,7 +215,7 @@ fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) ->
         }
         (None, None) => Ok(None),
     };
-    EnvironmentDiff { path, status, sides }
+    EnvironmentDiff { path, edited_files, status, sides }
 }
 
 /// What `check .` reports for a stack. `path` is the name of its environment.
@@ -267,12 +273,13 @@ impl Sides {
 
 impl EnvironmentDiff {
     fn not_compared(path: PathBuf, obstacle: Obstacle) -> Self {
-        EnvironmentDiff { path, status: Status::Kept, sides: Err(obstacle) }
+        EnvironmentDiff { path, edited_files: Vec::new(), status: Status::Kept, sides: Err(obstacle) }
     }
 
     pub fn report(&self) -> EnvironmentReport<'_> {
         let mut report = EnvironmentReport {
             name: self.path.to_string_lossy().into_owned(),
+            edited_files: self.edited_files.clone(),
             status: self.status.clone(),
             changes: None,
             obstacle: None,

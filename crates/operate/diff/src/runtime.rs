@@ -1,5 +1,5 @@
 //! Compares what surrounds a server that has no spec: the image, limits, ports and mounts of its container or
-//! systemd unit. The server's own settings are compared in `existing.rs`, and all other keys in `keys.rs`.
+//! systemd unit. The server's own settings are compared in `existing/server.rs`, and all other keys in `keys.rs`.
 //!
 //! In a `Runtime`, `values` is the input of the chart or operator that creates the pod, if any. `is_managed` means
 //! that the pod itself could not be seen, so that its mounts and ports are unknown.
@@ -54,6 +54,7 @@ enum RuntimeValue<'a> {
     Mount {
         source: Vec<&'a Path>,
         path: &'a Path,
+        storage: Storage,
     },
     /// A volume that a chart creates. Our model of the chart makes up its name.
     VolumeOfChart(&'a Path),
@@ -79,7 +80,7 @@ impl<'a> Entry<'a> {
         // As a path, `./data/` is the same as `./data`.
         let source = mount.source.iter().map(|name| Path::new(name.as_str())).collect();
         let spans = mount.source.iter().map(MappedText::span).chain([mount.span]).collect();
-        Entry { value: RuntimeValue::Mount { source, path: &mount.path }, spans }
+        Entry { value: RuntimeValue::Mount { source, path: &mount.path, storage: mount.storage }, spans }
     }
 }
 
@@ -143,6 +144,7 @@ impl RuntimePart {
                 Ordering::Less => vec![Harm::LostPort],
                 Ordering::Equal => vec![Harm::NotAssessed],
             },
+            Self::Volumes if loses_persistence(old, new) => vec![Harm::TemporaryVolume],
             Self::Volumes if has_unknown_source(old) || has_unknown_source(new) => vec![Harm::UnknownData],
             Self::Volumes => {
                 // If all old volumes stay, the data stays too, and the added volume is for other files.
@@ -207,6 +209,18 @@ impl RuntimePart {
     }
 }
 
+/// Whether an `emptyDir` or a tmpfs takes the place of a persistent volume.
+fn loses_persistence(old: &Runtime, new: &Runtime) -> bool {
+    let mut volumes =
+        old.files.mounts.iter().filter(|mount| {
+            mount.storage == Storage::Persistent && !mount.is_read_only && !mount.is_single_file
+        });
+    let is_temporary = |mount: &Mount| {
+        mount.storage == Storage::Memory || (mount.storage == Storage::Ephemeral && new.platform.has_pods())
+    };
+    volumes.any(|volume| new.mount_containing(&volume.path).is_some_and(is_temporary))
+}
+
 fn has_unknown_source(runtime: &Runtime) -> bool {
     let mut sources =
         runtime.files.mounts.iter().filter(|mount| !mount.is_read_only).flat_map(|mount| &mount.source);
@@ -268,8 +282,14 @@ impl RuntimeValue<'_> {
             RuntimeValue::Network(NetworkMode::Host) => "host".to_owned(),
             RuntimeValue::Network(_) | RuntimeValue::Enabled => "set".to_owned(),
             RuntimeValue::VolumeOfChart(path) => format!("a volume of the chart at {}", path.display()),
-            RuntimeValue::Mount { source, path } if source.is_empty() => path.display().to_string(),
-            RuntimeValue::Mount { source, path } => {
+            RuntimeValue::Mount { path, storage: Storage::Ephemeral, .. } => {
+                format!("emptyDir at {}", path.display())
+            }
+            RuntimeValue::Mount { path, storage: Storage::Memory, .. } => {
+                format!("emptyDir in memory at {}", path.display())
+            }
+            RuntimeValue::Mount { source, path, .. } if source.is_empty() => path.display().to_string(),
+            RuntimeValue::Mount { source, path, .. } => {
                 let source: PathBuf = source.iter().collect();
                 format!("{} at {}", source.display(), path.display())
             }

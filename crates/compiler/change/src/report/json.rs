@@ -63,6 +63,8 @@ impl ValueJson {
             ComparedValue::Primary
             | ComparedValue::Replica { .. }
             | ComparedValue::RefusesWrites(_)
+            | ComparedValue::NotSet
+            | ComparedValue::NotSetHere
             | ComparedValue::State(_) => ("text", Some(value.to_string())),
             ComparedValue::Reference(reference) => ("secret", Some(reference.to_string())),
             ComparedValue::Secret => ("secret", None),

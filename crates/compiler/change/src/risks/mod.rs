@@ -15,8 +15,8 @@ use cachewright_servers::names::{
     CLUSTER_REPLICA_NO_FAILOVER, CLUSTER_REPLICA_VALIDITY_FACTOR, REPLICA_PRIORITY,
 };
 
-pub(crate) use self::settings::later_hazard;
 pub use self::settings::{DATA_SETTINGS, setting_hazard};
+pub(crate) use self::settings::{later_hazard, possible_hazard, rules_out};
 use super::types::{Hazard, Risk};
 
 /// With `appendonly yes`, a server ignores its RDB file at startup.
@@ -55,6 +55,7 @@ pub enum Harm {
     Replacement,
     LostInstance,
     UndeclaredServer,
+    LeftBehindData,
     LostShard,
     PossiblyLostShard,
     LostModule,
@@ -91,6 +92,7 @@ pub enum Harm {
     LessMemory,
     FewerFiles,
     OtherVolume,
+    TemporaryVolume,
     OtherProject,
     OtherSecret,
     WiderReach,
@@ -135,6 +137,8 @@ impl Harm {
             | Self::EmptyStore
             | Self::UnmountedData
             | Self::OtherVolume
+            | Self::TemporaryVolume
+            | Self::LeftBehindData
             | Self::OtherProject => Some(Risk::DataLoss),
             Self::NotAssessed
             | Self::UnknownValue
@@ -313,6 +317,12 @@ impl Harm {
             }
             Self::LostPermissions => "clients that log in as this user may lose their login or permissions",
             Self::LostUser => "deleting the user disconnects its clients",
+            Self::LeftBehindData => {
+                "its data stays behind: if the newly declared server replaces it, that server starts without this data"
+            }
+            Self::TemporaryVolume => {
+                "a persistent volume becomes temporary: if the server keeps its data there, it starts empty, and loses its data whenever its pod or container is replaced"
+            }
             Self::OtherVolume => {
                 "the server then loads what is in the new place, or starts empty; check that the right data is there"
             }

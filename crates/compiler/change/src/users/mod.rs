@@ -238,6 +238,7 @@ impl ChangedUser<'_> {
         if allows_anonymous_access {
             notes.push(ANONYMOUS_ACCESS_NOTE.to_owned());
         }
+        shown.stays_off = !self.old.permissions().enabled && !self.new.permissions().enabled;
         let change = self.change(display_rules(self.new), display_rules(self.old), shown);
         let change = change.action(Action::Commands(commands));
         let change =

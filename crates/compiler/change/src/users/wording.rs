@@ -27,6 +27,9 @@ fn join_rules<'r>(rules: impl IntoIterator<Item = &'r AclRule>) -> String {
 
 /// What an edit does to a user: `gains get; loses set`.
 pub(crate) fn describe_edit(access: &AccessDifference) -> String {
+    if access.stays_off {
+        return "stays off, so its other rules give no client access".to_owned();
+    }
     let mut parts = Vec::new();
     parts.extend(describe_flag(access.enabled, "enabled", "disabled"));
     parts.extend(describe_flag(access.nopass, "accepts any password", "needs a password"));

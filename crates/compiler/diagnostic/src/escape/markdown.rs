@@ -34,7 +34,12 @@ pub fn text(message: &str) -> String {
 }
 
 fn escape_word(word: &str) -> String {
-    if is_plain(word) { word.replace('_', "\\_") } else { code(word) }
+    if is_plain(word) {
+        return word.replace('_', "\\_");
+    }
+    // These marks belong to the sentence.
+    let (value, marks) = word.split_at(word.trim_end_matches([',', ';']).len());
+    code(value) + marks
 }
 
 /// A value between HTML tags, where Markdown does not apply.

@@ -125,7 +125,7 @@ fn open_reach(host: &Host, Server { set, node, config }: Server<'_>) -> Option<R
     // A default user that can only show the server's state may stay open.
     let is_default_harmless = default_user(set).is_some_and(|user| is_harmless(user.permissions()));
     let admits_anyone = authentication(set, node) == Authentication::NotRequired
-        && !protected_mode_applies(set, node)
+        && !protected_mode_applies(&node.config)
         && !requires_client_certificate(node);
     if is_default_harmless || !is_tls_known || !admits_anyone {
         return None;

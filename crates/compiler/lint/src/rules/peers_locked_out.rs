@@ -11,6 +11,7 @@ use cachewright_diagnostic::{Diagnostic, Fact, Facts, Level, Rule, Span};
 use cachewright_model::access::{Authentication, authentication, default_user, refuses_other_hosts};
 use cachewright_model::failover::{ObstacleKind, ObstacleRule};
 use cachewright_model::links::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
+use cachewright_model::peers::Peer;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Fleet, Origin, Topology};
 use cachewright_servers::names::{MASTERAUTH, PROTECTED_MODE, REQUIREPASS};
@@ -26,11 +27,13 @@ const SHARED_PASSWORD: &str = "`replication = { password = { env = \"SESSIONS_PA
 
 fn check(cx: &Context<'_>) {
     let mut reported = BTreeSet::new();
-    for link in &cx.fleet.links() {
+    let links = cx.fleet.links();
+    for link in &links {
         if has_invalid_auth_settings(link.server.set) {
             continue;
         }
-        let Some(diagnostic) = check_protected_mode(cx.fleet, link).or_else(|| check_password(link)) else {
+        let Some(diagnostic) = check_protected_mode(cx.fleet, link).or_else(|| check_password(link, &links))
+        else {
             continue;
         };
         // A client that fails on several links is reported for the one that it opens first.
@@ -135,6 +138,13 @@ fn check_protected_mode(fleet: &Fleet<'_>, link: &Link<'_>) -> Option<Diagnostic
         None | Some(Origin::Derived(..)) => set.topology_span,
         Some(origin) => origin.span(),
     };
+    // A replica's own file is the one to edit, although the line of a sentinel leads to it.
+    let upstream = link
+        .server
+        .peer()
+        .filter(|_| link.written_port.is_none() && link.server.runtime().is_none())
+        .and_then(Peer::replicaof);
+    let span = span.or(upstream.map(|address| address.span));
     let for_sentinels = match set.topology {
         Topology::Sentinel { .. } => ", and the same in `auth` of the sentinels",
         _ => "",
@@ -164,7 +174,7 @@ fn check_protected_mode(fleet: &Fleet<'_>, link: &Link<'_>) -> Option<Diagnostic
 }
 
 /// Reports a client that sends no password where one is required, sends one where there is none, or sends a wrong one.
-fn check_password(link: &Link<'_>) -> Option<Diagnostic> {
+fn check_password(link: &Link<'_>, links: &[Link<'_>]) -> Option<Diagnostic> {
     let PeerCredentials { user, password } = link.credentials()?;
     let server = link.server;
     let required = authentication(server.set, server.node);
@@ -190,11 +200,36 @@ fn check_password(link: &Link<'_>) -> Option<Diagnostic> {
     if !accepted.iter().all(|span| server.password_hash(*span).is_some_and(|hash| hash != sent)) {
         return None;
     }
+    let directive = password_directive(link);
+    // One setting holds the password for all of these servers. If another one accepts it, changing it only moves the fault.
+    let help = match links.iter().find(|other| shares_password(link, other, sent)) {
+        Some(Link { server: other, .. }) => {
+            let setting = if server.set.declares_users() { "users and passwords" } else { "`requirepass`" };
+            format!("give {server} the {setting} of {other}: {} has one `{directive}` for both", link.client)
+        }
+        None => format!("set `{directive}` to the password of {server}"),
+    };
     Some(
         diagnostic(link, password.origin, "the passwords differ")
             .related(*accepted.first()?, "it expects this one")
-            .help(format!("set `{}` to the password of {server}", password_directive(link))),
+            .help(help),
     )
+}
+
+/// Whether the client of `link` uses the same setting for `other`, where its password, with the hash `sent`, is accepted.
+fn shares_password(link: &Link<'_>, other: &Link<'_>, sent: &String) -> bool {
+    let origin = |link: &Link<'_>| Some(link.credentials()?.password?.origin);
+    let is_accepted = || {
+        let user = other.credentials()?.user.map_or(DEFAULT_USER, |user| user.value);
+        Some(
+            accepted_passwords(other.server, user)?
+                .iter()
+                .any(|span| other.server.password_hash(*span) == Some(sent)),
+        )
+    };
+    std::ptr::eq(link.client.node, other.client.node)
+        && origin(link) == origin(other)
+        && is_accepted() == Some(true)
 }
 
 /// `cause` is what makes the server require a login.

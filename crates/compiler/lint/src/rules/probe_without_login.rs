@@ -1,7 +1,7 @@
 //! Detects a health check that sends no password to a server that needs one.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_model::runtime::{ProbeAction, ProbeKind};
+use cachewright_model::runtime::{ProbeAction, ProbeKind, ProbeLogin};
 
 use crate::runtime::HostedServer;
 use crate::{Context, checks, rule};
@@ -18,8 +18,13 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
         return None;
     }
     let listeners = server.listeners()?;
+    // If the server's password is not expanded either, the two may be the same.
+    let fails = |login| {
+        login == ProbeLogin::None
+            || (login == ProbeLogin::NameOfVariable && server.runtime.start.unexpanded_passwords.is_empty())
+    };
     let anonymous = server.runtime.probes.iter().filter_map(|probe| match probe.action {
-        ProbeAction::Cli { port, uses_tls, logs_in: false, checks_reply: Some(checks_reply) } => {
+        ProbeAction::Cli { port, uses_tls, login, checks_reply: Some(checks_reply) } if fails(login) => {
             // `failing-probe` reports a probe that does not reach the server at all.
             let server_port = if uses_tls { listeners.tls } else { listeners.plain };
             if server_port == Some(port) { Some((probe, checks_reply)) } else { None }
@@ -44,6 +49,11 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
         cx.finding(probe.span, title)
             .help(format!("{help}, and check the reply, for example with `ping | grep PONG` in a shell"))
             .note("the client exits with 0 after an error reply, so a server that is still loading counts as ready")
+    };
+    let diagnostic = match probe.action {
+        ProbeAction::Cli { login: ProbeLogin::NameOfVariable, .. } => diagnostic
+            .note("it sends the name of a variable as its password, because no shell expands it there"),
+        _ => diagnostic,
     };
     Some(match &server.runtime.platform.advice().probe_password {
         Some(note) => diagnostic.note(note),

@@ -68,7 +68,7 @@ fn takes_logins_in_public(fleet: &Fleet<'_>, set: &ServerSet, node: &Node) -> bo
     // The default user needs no password. Such a server is usually in protected mode, or reported by `open-server`. But
     // if that user can do nothing of use, clients still log in as other users.
     let is_default_harmless = default_user(set).is_some_and(|user| is_harmless(user.permissions()));
-    is_default_harmless && !protected_mode_applies(set, node)
+    is_default_harmless && !protected_mode_applies(&node.config)
 }
 
 fn check_memcached(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {

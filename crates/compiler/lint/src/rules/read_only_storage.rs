@@ -1,18 +1,20 @@
 //! Detects files that a server must write on a read-only mount or root file system.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Level};
+use cachewright_model::links::{Link, LinkKind};
 use cachewright_model::runtime::Runtime;
 use cachewright_servers::names::{
-    APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, LOGFILE, REPL_DISKLESS_LOAD, UNIXSOCKET,
+    APPENDONLY, CLUSTER_CONFIG_FILE, CLUSTER_ENABLED, LOGFILE, REPL_DISKLESS_LOAD, REPLICAOF, UNIXSOCKET,
 };
 
 use crate::runtime::HostedServer;
 use crate::{Context, checks, rule};
 
-rule!("read-only-storage", group: Durability, level: Error, enabled: ByDefault, needs: Runtime);
-checks!(Hosted(check));
+rule!("read-only-storage", group: Durability, level: Error, enabled: ByDefault, needs: Runtime | Links);
+checks!(Hosted(check), Fleet(check_watched));
 
 fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
     if server.runtime.has_known_mounts() {
@@ -21,6 +23,32 @@ fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
             .or_else(|| check_output(cx, &server, LOGFILE))
             .or_else(|| check_output(cx, &server, UNIXSOCKET));
         cx.report_all(found);
+    }
+}
+
+/// Sentinels make the servers that they watch save their role with `CONFIG REWRITE`, which replaces the file.
+fn check_watched(cx: &Context<'_>) {
+    let mut seen = BTreeSet::new();
+    for Link { server, .. } in cx.fleet.links_where(|kind| matches!(kind, LinkKind::Monitoring(_))) {
+        // A script may ask the sentinels for the role at each start.
+        if let Some(runtime) = server.runtime().filter(|runtime| runtime.has_known_mounts())
+            && !server.is_unknown(REPLICAOF)
+            && let Some(file) = &runtime.files.config_file
+            && let Some(mount) = runtime.mount_containing(file)
+            && (mount.is_read_only || mount.path == file.value)
+            && seen.insert(mount.span)
+        {
+            let reason = if mount.is_read_only {
+                "its configuration file is read-only"
+            } else {
+                "a file that is mounted alone cannot be replaced"
+            };
+            let finding = cx
+                .finding(mount.span, format!("{server} cannot save its role after a failover: {reason}"))
+                .help("keep the file in a writable directory, and mount that directory")
+                .note("a restart then brings back the role of the first day, and the set can be left without a primary");
+            cx.report(Diagnostic { level: Level::Warning, ..finding });
+        }
     }
 }
 

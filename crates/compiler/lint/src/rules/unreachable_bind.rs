@@ -10,11 +10,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Fact, Level, Span};
-use cachewright_model::links::{Link, LinkEnd, LinkKind, Route};
+use cachewright_model::links::{Destination, Link, LinkEnd, LinkKind, Misdirection, Route};
 use cachewright_model::peers::{Peer, same_host};
+use cachewright_model::runtime::Storage;
 use cachewright_model::{BIND_SOURCE_ADDR_SINCE, Origin, Server, ServerConfig};
 use cachewright_servers::names::{
-    ANNOUNCE_IP, ANNOUNCE_PORT, BIND, CLUSTER_ANNOUNCE_IP, LISTEN, REPLICA_ANNOUNCE_IP, UNIXSOCKET,
+    ANNOUNCE_IP, ANNOUNCE_PORT, BIND, CLUSTER_ANNOUNCE_IP, CLUSTER_ENABLED, LISTEN, REPLICA_ANNOUNCE_IP,
+    UNIX_SOCKET, UNIXSOCKET,
 };
 use cachewright_servers::value::Value;
 
@@ -22,7 +24,7 @@ use crate::runtime::HostedServer;
 use crate::{Context, checks, rule};
 
 rule!("unreachable-bind", group: Topology, level: Error, enabled: ByDefault, needs: Runtime | Links);
-checks!(Fleet(check));
+checks!(Fleet(check), Fleet(check_misdirections), Hosted(check_private_socket));
 
 fn check(cx: &Context<'_>) {
     cx.report_all(HostedServer::new(cx.fleet).as_ref().and_then(|server| check_container(cx, server)));
@@ -54,6 +56,54 @@ fn check(cx: &Context<'_>) {
     }
     let of_sentinels = cx.fleet.peers.iter().filter_map(|link| check_source_without_link(cx, link));
     cx.report_all(of_sentinels.filter(|found| reported.iter().all(|(_, span)| *span != found.span())));
+}
+
+/// Reports announced addresses that lead elsewhere, once for each line.
+fn check_misdirections(cx: &Context<'_>) {
+    let mut reported = BTreeSet::new();
+    for Misdirection { server, setting, address, leads_to } in cx.fleet.misdirections() {
+        let Some(span) = setting.origin.span().filter(|span| reported.insert((server.owner(), *span))) else {
+            continue;
+        };
+        let note = if server.config.bool_equals(CLUSTER_ENABLED, true) {
+            "clients that are redirected to it arrive somewhere else"
+        } else {
+            "sentinels would send their commands for this replica there, and can so turn a primary into a replica of itself"
+        };
+        let finding = cx
+            .finding(span, format!("{server} announces {address}, {leads_to}"))
+            .help(format!("give each server its own `{}`, or remove the setting", setting.name))
+            .note(note);
+        // Something that the input does not show may forward the port.
+        let level = if matches!(leads_to, Destination::OtherPort) { Level::Warning } else { finding.level };
+        cx.report(Diagnostic { level, owner: server.owner(), ..finding });
+    }
+}
+
+/// Reports a socket in the `/tmp` that systemd gives to this unit alone.
+fn check_private_socket(cx: &Context<'_>, server: &HostedServer<'_>) {
+    let name = if server.set.is_memcached() { UNIX_SOCKET } else { UNIXSOCKET };
+    if !server.runtime.is_container()
+        && !server.config.is_unknown(&[name])
+        && let Some(socket) = server.setting(name)
+        && let Some((path, span)) = socket.text().zip(socket.place())
+        && let Some(mount) = server.runtime.mount_containing(Path::new(path))
+        && mount.storage == Storage::Ephemeral
+    {
+        let title = format!(
+            "no client finds the socket of {server}: its unit has a {} of its own",
+            mount.path.display()
+        );
+        let mut finding = cx
+            .finding(span, title)
+            .related(mount.span, "this makes it private")
+            .help("put the socket below /run, in a directory that `RuntimeDirectory=` creates");
+        if server.only_socket().is_some() {
+            finding = finding.note("it has no TCP port either");
+        }
+        // A client's unit may share the directory, with `JoinsNamespaceOf=`.
+        cx.report(Diagnostic { level: Level::Warning, ..finding });
+    }
 }
 
 /// Reports a `bind` or `listen` of a spec that cannot work on the node's host: the host's own name, an address that a

@@ -23,9 +23,9 @@ mod view;
 
 pub use self::checksum::sha256_hex;
 pub use self::config::{
-    ConfigValue, Differences, Doubt, Doubts, Layered, Module, ModuleDifference, PropertyDifference,
-    ServerConfig, Setting, SettingDifference, SettingKey, Settings, UnknownValue, compare, compare_modules,
-    hidden_directives, is_reported, words_as_values,
+    Assumed, Candidates, ConfigValue, Differences, Doubt, Doubts, Layered, Module, ModuleDifference,
+    PropertyDifference, ServerConfig, Setting, SettingDifference, SettingKey, Settings, UnknownValue,
+    compare, compare_modules, hidden_directives, is_reported, words_as_values,
 };
 pub(crate) use self::config::{Fallback, PAGE_BYTES};
 pub use self::fleet::Fleet;

@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::quoted_list;
 use cachewright_live::NodeState;
-use cachewright_model::access::is_harmless;
+use cachewright_model::ServerConfig;
+use cachewright_model::access::{Entrances, is_harmless};
 use cachewright_model::users::{DEFAULT_USER, User, UsersOrigin};
-use cachewright_model::{ServerConfig, is_loopback};
-use cachewright_servers::catalog::Version;
-use cachewright_servers::names::{BIND, PORT, PROTECTED_MODE, TLS_AUTH_CLIENTS};
-use cachewright_servers::value::Value;
+use cachewright_servers::names::{PORT, TLS_AUTH_CLIENTS};
 
 use crate::{MeasuredNode, MeasuredSet};
 
@@ -96,27 +94,13 @@ fn node_entry(node: &MeasuredNode<'_>) -> (Entry, String) {
     }
     (
         Entry::Anyone,
-        format!("{} can log in without a password as {}", who_can_connect(config, &open), quoted_list(&open)),
+        format!("{} can log in without a password as {}", who_can_connect(config), quoted_list(&open)),
     )
 }
 
-/// Which clients get as far as the login, given `bind`, protected mode and TLS. `open_users` need no password.
-fn who_can_connect(config: &ServerConfig, open_users: &[&str]) -> &'static str {
-    // A leading `-` only marks an address as optional.
-    let bound: Vec<String> = match config.value(BIND) {
-        Some(Value::Addresses(addresses)) => addresses
-            .iter()
-            .map(|address| String::from_utf8_lossy(address).trim_start_matches('-').to_owned())
-            .collect(),
-        _ => Vec::new(),
-    };
-    // Protected mode refuses remote clients while the default user has no password. Before 7.0, any `bind` turns it
-    // off.
-    let is_protected = config.bool_equals(PROTECTED_MODE, true)
-        && open_users.contains(&DEFAULT_USER)
-        && (bound.is_empty() || config.target.versions.last >= Version::new(7, 0, 0));
-    let is_bound_to_loopback = !bound.is_empty() && bound.iter().all(|address| is_loopback(address));
-    if is_protected || is_bound_to_loopback {
+/// Which clients get as far as the login, given `bind`, protected mode and TLS.
+fn who_can_connect(config: &ServerConfig) -> &'static str {
+    if Entrances::new(config).is_some_and(|entrances| !entrances.admits_other_hosts()) {
         "anyone on the server's host"
     } else if config.number(PORT) == Some(0) && config.has_flag(TLS_AUTH_CLIENTS, "yes") {
         "anyone with a client certificate"

@@ -19,6 +19,7 @@ use cachewright_live::{
     Address, ClusterHealth, ClusterNode, ClusterNodes, Instance, Link, ListedReplica, Monitored, Observed,
     refused_writes_once_promoted,
 };
+use cachewright_model::access::Entrances;
 use cachewright_model::failover::{
     Condition, Doubt, Electorate, Evidence, Obstacle, ObstacleKind, PeerTask, Watch, all, certainly_fails,
 };
@@ -225,6 +226,21 @@ impl<'a> MeasuredShard<'_, 'a> {
         // There is no connection. Find the reason: the peer is down, listed but unreachable, or not listed at all.
         if let Err(down @ Doubt::No(_)) = self.observed(peer) {
             return Err(down);
+        }
+        let refused_us =
+            matches!(other.last_reading.state.config(), Err(cachewright_live::Error::ProtectedMode(_)));
+        let is_protected = refused_us
+            || other
+                .config()
+                .and_then(Entrances::new)
+                .is_some_and(|entrances| entrances.turns_away_other_hosts);
+        if is_protected && records.iter().any(|record| !record.address().is_loopback()) {
+            let help = "give the servers a password, and give it to the sentinels too; see `cachewright explain peers-locked-out`";
+            return Err(Self::unavailable(
+                peer,
+                format!("{name} cannot reach {peer_name}, whose protected mode refuses other hosts"),
+                help,
+            ));
         }
         if !records.is_empty() {
             let help = "both nodes are running: check their passwords and permissions, the addresses that they announce, and the network";

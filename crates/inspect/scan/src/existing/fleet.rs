@@ -1,27 +1,26 @@
 //! Arranges the servers of a stack in deployments, each with its own configuration. `diff` and `upgrade` compare two
 //! of these.
 //!
-//! Each server is first lowered to a model of its own. `memberships` then decides which servers form a deployment, and
-//! `ModelBuilder` merges their models. A *declaration* is the file, service or workload that defines a server. It can
-//! start several *copies*, as with `replicas: 3`, and each copy becomes a node.
+//! [`Peers::assemble`] decides which servers form a set, and this file gives the sets and nodes the names that reports
+//! use. A *declaration* is the file, service or workload that defines a server. It can start several *copies*, as with
+//! `replicas: 3`, and each copy becomes a node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cachewright_diagnostic::{Span, Spanned};
-use cachewright_model::peers::{Endpoint, Resolver};
+use cachewright_model::peers::{Assembled, Endpoint, Peer, Peers};
 use cachewright_model::spec::DeploymentSpec;
 use cachewright_model::{
-    AnyNode, Deployment, Host, HostId, Model, Node, NodeId, ServerConfig, ServerSet, Topology,
+    AnyNode, Assumed, Deployment, Host, HostId, Model, Node, NodeId, ServerConfig, ServerSet, Topology,
 };
 use cachewright_servers::catalog::{Release, Target};
 
 use super::config::server_config;
 use super::declared_replicas;
-use super::lower::Lowered;
-use super::release::{substitute, target_for_import};
+use super::release::{stated_release, substitute, target_for_import};
 use super::server::ServerCheck;
-use crate::{ConfigKind, ExistingServer, Stack};
+use crate::{ExistingServer, Stack};
 
 /// A server runs a version that the catalog cannot describe.
 #[derive(Debug, thiserror::Error)]
@@ -62,39 +61,13 @@ pub struct FleetMember<'f> {
     pub upstream: Option<&'f ExistingServer>,
     /// Its position among the copies of its declaration, from 0.
     pub ordinal: usize,
-    /// How many processes its declaration starts.
+    /// How many processes its declaration starts. If none, it still has one node.
     pub copies: usize,
-}
-
-/// The deployment that a server belongs to.
-#[derive(Clone)]
-struct Membership {
-    /// The index of the deployment's first server, which is its primary if it has one.
-    first: usize,
-    name: String,
-    topology: Topology,
-}
-
-impl Membership {
-    /// A deployment that is named after its first server.
-    fn new(stack: &Stack, first: usize, topology: Topology) -> Self {
-        Membership { first, name: declared_name(&stack.servers[first]), topology }
-    }
-
-    /// The deployment of a server that has no known peers.
-    fn alone(stack: &Stack, index: usize, endpoint: &Endpoint) -> Self {
-        let topology = match endpoint.cluster {
-            // Files do not say which shard a node is in.
-            Some(_) => Topology::Cluster { shards: Vec::new() },
-            None => Topology::Standalone,
-        };
-        Self::new(stack, index, topology)
-    }
 }
 
 impl Fleet {
     /// A declaration with more replicas has only this many nodes.
-    pub const MAX_COPIES: usize = 100;
+    const MAX_COPIES: usize = 100;
 
     /// `release` applies to the servers that do not state theirs.
     ///
@@ -110,8 +83,12 @@ impl Fleet {
     }
 
     /// Reads each server as the release that `release_of` gives it, or else as a likely one. If the catalog lacks that
-    /// release, the next one that it has is used.
-    pub fn assuming(stack: Stack, release_of: impl Fn(&ExistingServer) -> Option<Release>) -> Self {
+    /// release, the next one that it has is used. Only the version in its input, or else `requested`, counts as read.
+    pub fn assuming(
+        stack: Stack,
+        requested: Option<Release>,
+        release_of: impl Fn(&ExistingServer) -> Option<Release>,
+    ) -> Self {
         let mut targets = Vec::new();
         for server in &stack.servers {
             let release =
@@ -122,36 +99,120 @@ impl Fleet {
             let check = ServerCheck::new(&stack.sources, server);
             targets.push(check.target(substitute(release).unwrap_or(release)));
         }
-        Self::with_targets(stack, &targets)
+        let mut fleet = Self::with_targets(stack, &targets);
+        for (server, config) in fleet.stack.servers.iter().zip(&mut fleet.configs) {
+            if server.hides_settings() {
+                config.assumed = Assumed::UnreadPartIsEmpty;
+            } else if stated_release(server, requested).is_none() {
+                config.assumed = Assumed::Version;
+            }
+        }
+        fleet
     }
 
     /// `targets` has the release and build of each server, by its index.
     fn with_targets(stack: Stack, targets: &[Target]) -> Self {
-        let mut models = Vec::new();
+        let firsts = first_processes(&stack.servers);
+        let mut peers = Vec::new();
         let mut configs = Vec::new();
-        let mut endpoints = Vec::new();
-        for (server, &target) in stack.servers.iter().zip(targets) {
+        for ((server, &target), (_, repeats)) in stack.servers.iter().zip(targets).zip(&firsts) {
             let lowered = ServerCheck::new(&stack.sources, server).lower(server.kind, &target);
-            endpoints.push(server.endpoint(&lowered.config()));
-            models.push(lowered);
+            let mut endpoint = server.endpoint(&lowered.config());
+            endpoint.copies = *repeats;
+            let name = Spanned::new(declared_name(server), server.declaration.span);
+            peers.push(Peer::new(name, endpoint, lowered.set, lowered.monitors));
             configs.push(server_config(&stack.sources, server, target));
         }
-
-        let memberships = memberships(&stack, &endpoints, &models);
-        let mut processes = processes(&stack.servers);
-        // A deployment starts with its primary. `false` sorts first, and the sort is stable.
-        processes.sort_by_key(|process| process.server != memberships[process.server].first);
-        let mut builder = ModelBuilder::new(&stack.servers, &models);
-        for process in &processes {
-            let position = builder.find_or_add_deployment(&memberships[process.server]);
-            builder.add_node(position, process, &endpoints[process.server]);
-        }
-        let model = builder.model;
-
-        let resolver = Resolver::new(endpoints.clone());
+        let endpoints: Vec<Endpoint> = peers.iter().map(|peer| peer.endpoint.clone()).collect();
+        let peers = Peers::new(peers);
         let upstreams =
-            endpoints.iter().map(|replica| resolver.resolve(replica, replica.replicaof.as_ref()?)).collect();
-        Fleet { stack, model, configs, upstreams, processes }
+            peers.iter().map(|replica| Some(peers.resolve(replica, &*replica.replicaof()?)?.0)).collect();
+        let assembled = peers.assuming().assemble();
+
+        let model = Model::new("servers".to_owned(), Span::default());
+        let mut fleet = Fleet { stack, model, configs, upstreams, processes: Vec::new() };
+        let mut placed = vec![0; firsts.len()];
+        let mut positions = BTreeMap::new();
+        for set in assembled.all_sets() {
+            // A sentinel that monitors several primaries stays in its first set.
+            let mut members = Vec::new();
+            for node in &set.nodes {
+                let server = assembled.peer_index(node);
+                let (first, repeats) = firsts[server];
+                if placed[server] < repeats {
+                    members.push((node, Process { ordinal: first.ordinal + placed[server], ..first }));
+                    placed[server] += 1;
+                }
+            }
+            let Some((first, process)) = members.first() else { continue };
+            let name = fleet.set_name(set, process.server, &assembled, &endpoints);
+            // The copies of a standalone server are sets of their own, but they share a declaration, and so a deployment.
+            let position = *positions
+                .entry((first.span, set.kind, name.clone()))
+                .or_insert_with(|| fleet.add_deployment(set, Spanned::new(name, first.span)));
+            for (node, process) in members {
+                fleet.add_node(position, node, process, &endpoints[process.server]);
+            }
+        }
+        fleet
+    }
+
+    /// A set is named after its first server, sentinels after the primary that they monitor, and a cluster after what the
+    /// names of its nodes have in common. `first` is the index of its first server.
+    fn set_name(
+        &self,
+        set: &ServerSet,
+        first: usize,
+        assembled: &Assembled,
+        endpoints: &[Endpoint],
+    ) -> String {
+        let server = &self.stack.servers[first];
+        if set.in_cluster() && set.nodes.len() > 1 {
+            let keys =
+                set.nodes.iter().filter_map(|node| endpoints[assembled.peer_index(node)].cluster.as_ref());
+            let names: BTreeSet<&str> = keys.map(|key| key.name.as_str()).collect();
+            return names.first().filter(|_| names.len() == 1).map_or("cluster", |name| name).to_owned();
+        }
+        let monitored = assembled.all_sets().find_map(|other| match &other.topology {
+            Topology::Sentinel { monitor, .. } if set.is_sentinel() && monitor.sentinel_set == set.name => {
+                Some(&monitor.master_name)
+            }
+            _ => None,
+        });
+        match monitored {
+            Some(name) if !server.has_confidential_name(name, &self.stack.sources) => name.clone(),
+            _ => declared_name(server),
+        }
+    }
+
+    /// Adds a deployment without nodes, and returns its index.
+    fn add_deployment(&mut self, set: &ServerSet, mut name: Spanned<String>) -> usize {
+        let deployments = &mut self.model.deployments;
+        // Deployments of different kinds may have the same name.
+        name.value = unique(&name, |name| {
+            deployments.iter().any(|other| other.kind == set.kind && other.name.value == name)
+        });
+        let set = ServerSet { name, nodes: Vec::new(), all_nodes_resolved: true, ..set.clone() };
+        deployments.push(Deployment::new(set, DeploymentSpec::default()));
+        deployments.len() - 1
+    }
+
+    /// Adds a node, on a host of its own, to the deployment at `position`.
+    fn add_node(&mut self, position: usize, node: &Node, process: Process, endpoint: &Endpoint) {
+        let declared = Spanned::new(node.id.0.clone(), node.span);
+        let name = if process.copies > 1 {
+            format!("{}-{}", declared.value, process.ordinal)
+        } else {
+            declared.value.clone()
+        };
+        let deployment = &mut self.model.deployments[position];
+        let id = NodeId(unique(&name, |name| deployment.node(name).is_some()));
+        let port = endpoint.ports.iter().flatten().next().copied().unwrap_or(node.port);
+        deployment.nodes.push(Node { id, host: HostId(self.model.hosts.len()), port, ..node.clone() });
+        // A file rarely says on which machine it is.
+        let address = Spanned::new(endpoint.own_host().unwrap_or("").to_owned(), node.span);
+        self.model.hosts.push(Host { address, ..Host::unknown(declared) });
+        self.processes.push(process);
     }
 
     /// `node` must be of [`Fleet::model`].
@@ -165,80 +226,6 @@ impl Fleet {
             ordinal,
             copies,
         }
-    }
-}
-
-/// Merges the models of single servers into the model of a fleet.
-struct ModelBuilder<'s> {
-    servers: &'s [ExistingServer],
-    /// The model of each server alone.
-    server_models: &'s [Lowered],
-    model: Model,
-    /// The index of each deployment in `model`, by the declaration and the kind of its first server, and its name.
-    positions: BTreeMap<(Span, ConfigKind, String), usize>,
-    /// Deployments of different kinds may have the same name.
-    taken_names: BTreeSet<(ConfigKind, String)>,
-}
-
-impl<'s> ModelBuilder<'s> {
-    fn new(servers: &'s [ExistingServer], server_models: &'s [Lowered]) -> Self {
-        let model = Model::new("servers".to_owned(), Span::default());
-        ModelBuilder {
-            servers,
-            server_models,
-            model,
-            positions: BTreeMap::new(),
-            taken_names: BTreeSet::new(),
-        }
-    }
-
-    /// Returns the index of the deployment in the model.
-    fn find_or_add_deployment(&mut self, membership: &Membership) -> usize {
-        let first = &self.servers[membership.first];
-        // The copies of a standalone server are sets of their own, but they share a declaration, and so a deployment.
-        let key = (first.declaration.span, first.kind, membership.name.clone());
-        if let Some(position) = self.positions.get(&key) {
-            return *position;
-        }
-        let name = unique(&membership.name, |name| self.taken_names.contains(&(first.kind, name.to_owned())));
-        self.taken_names.insert((first.kind, name.clone()));
-        let position = self.model.deployments.len();
-        self.positions.insert(key, position);
-        let set = ServerSet {
-            name: Spanned::new(name, first.declaration.span),
-            topology: membership.topology.clone(),
-            nodes: Vec::new(),
-            ..self.server_models[membership.first].set.clone()
-        };
-        self.model.deployments.push(Deployment::new(set, DeploymentSpec::default()));
-        position
-    }
-
-    /// Adds a node, on a host of its own, to the deployment at `position`.
-    fn add_node(&mut self, position: usize, process: &Process, endpoint: &Endpoint) {
-        let server = &self.servers[process.server];
-        let alone = &self.server_models[process.server].set;
-        let span = server.declaration.span;
-
-        let mut name = declared_name(server);
-        if process.copies > 1 {
-            name = format!("{name}-{}", process.ordinal);
-        }
-        let deployment = &mut self.model.deployments[position];
-        let id = NodeId(unique(&name, |name| deployment.node(name).is_some()));
-        deployment.nodes.push(Node {
-            id,
-            host: HostId(self.model.hosts.len()),
-            span,
-            port: endpoint.ports.iter().flatten().next().copied().unwrap_or(alone.nodes[0].port),
-            ..alone.nodes[0].clone()
-        });
-
-        // A file rarely says on which machine it is.
-        let address = endpoint.own_host().unwrap_or("").to_owned();
-        self.model
-            .hosts
-            .push(Host { address: Spanned::new(address, span), ..Host::unknown(alone.name.clone()) });
     }
 }
 
@@ -258,69 +245,24 @@ fn unique(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
     unique
 }
 
-/// One process for each declared replica. A reader may return fewer servers than that, and the last one is then repeated.
-fn processes(servers: &[ExistingServer]) -> Vec<Process> {
+/// For each server: its first process, and how many it stands for. A reader may return fewer servers than a declaration
+/// has replicas, and the last one is then repeated.
+fn first_processes(servers: &[ExistingServer]) -> Vec<(Process, usize)> {
     let mut declarations: BTreeMap<_, Vec<usize>> = BTreeMap::new();
     for (index, server) in servers.iter().enumerate() {
         declarations.entry((server.declaration.span, server.path(), server.kind)).or_default().push(index);
     }
-    let mut processes = Vec::new();
+    let mut all = Vec::new();
     for indexes in declarations.into_values() {
-        let copies = match declared_replicas(&servers[indexes[0]]) {
-            0 => continue,
-            declared => declared.max(indexes.len()),
-        };
-        for ordinal in 0..copies.min(Fleet::MAX_COPIES).max(indexes.len()) {
-            processes.push(Process { server: indexes[ordinal.min(indexes.len() - 1)], ordinal, copies });
+        let declared = declared_replicas(&servers[indexes[0]]);
+        let copies = if declared == 0 { 0 } else { declared.max(indexes.len()) };
+        for (ordinal, &server) in indexes.iter().enumerate() {
+            let is_last = ordinal + 1 == indexes.len();
+            let repeats =
+                if is_last { copies.min(Fleet::MAX_COPIES).saturating_sub(ordinal).max(1) } else { 1 };
+            all.push((Process { server, ordinal, copies }, repeats));
         }
     }
-    processes
-}
-
-/// The deployment of each server, by its index. Each server starts out alone, and is then moved to its replica set, its
-/// group of sentinels or its cluster, if it has one.
-fn memberships(stack: &Stack, endpoints: &[Endpoint], models: &[Lowered]) -> Vec<Membership> {
-    let mut all: Vec<Membership> = endpoints
-        .iter()
-        .enumerate()
-        .map(|(index, endpoint)| Membership::alone(stack, index, endpoint))
-        .collect();
-    let resolver = Resolver::new(endpoints.to_vec()).with_assumptions();
-    for set in resolver.sets() {
-        // The sentinels are a deployment of their own, which is named after the primary that they monitor.
-        let mut sentinel_topology = None;
-        if let Some((first, name)) = set.sentinels.first() {
-            let monitor = models[*first].monitors.iter().find(|monitor| monitor.master_name == *name);
-            sentinel_topology =
-                monitor.map(|monitor| Topology::Sentinel { primary: 0, monitor: monitor.clone() });
-            let mut sentinels = Membership::new(stack, *first, Topology::Standalone);
-            if !stack.servers[*first].has_confidential_name(name, &stack.sources) {
-                sentinels.name.clone_from(name);
-            }
-            for (index, _) in &set.sentinels {
-                all[*index] = sentinels.clone();
-            }
-        }
-
-        // The primary and its replicas. Cluster nodes are left to the loop below.
-        let mut servers = set.servers().filter(|index| endpoints[*index].cluster.is_none()).peekable();
-        let Some(first) = servers.peek().copied() else { continue };
-        let topology = match sentinel_topology {
-            Some(topology) => topology,
-            None if set.replicas.is_empty() => Topology::Standalone,
-            None => Topology::Replicated { primary: 0 },
-        };
-        for index in servers {
-            all[index] = Membership::new(stack, first, topology.clone());
-        }
-    }
-    for cluster in resolver.clusters() {
-        let Some(first) = cluster.nodes.first() else { continue };
-        let name = cluster.name.unwrap_or_else(|| "cluster".to_owned());
-        let membership = Membership { name, ..Membership::alone(stack, *first, &endpoints[*first]) };
-        for index in &cluster.nodes {
-            all[*index] = membership.clone();
-        }
-    }
+    all.sort_by_key(|(process, _)| process.server);
     all
 }

@@ -49,12 +49,26 @@ pub(super) fn unexpanded_passwords(server: &ExistingServer, sources: &Sources) -
         .filter_map(|name| server.lines().filter(|(_, line)| line.setting_name() == name).last());
     let lines = passwords.chain(server.lines().filter(|(_, line)| line.has_name(USER)));
     let args = lines.flat_map(|(id, line)| line.args.iter().map(move |arg| (id, arg)));
-    args.filter(|(_, arg)| VARIABLE.as_ref().is_some_and(|variable| variable.is_match(&arg.value)))
+    let variables = args.filter(|(_, arg)| is_variable(&arg.value));
+    variables
         .map(|(id, arg)| Sources::span(id, arg.span.range()))
-        // Keep only `Verbatim` and `Derived` text. A `Confidential` value, from a Secret or an env file, is a template for the
-        // deployment pipeline. An `Unknown` one is our own `${NAME}` placeholder for a value that is set at run time.
-        .filter(|span| sources.mapped(*span).provenance() < Provenance::Confidential)
+        .filter(|span| is_literal(&sources.mapped(*span)))
         .collect()
+}
+
+/// Whether an argument is the text `$NAME`, where its author meant the value of that variable.
+pub(super) fn is_unexpanded(arg: &MappedText) -> bool {
+    is_variable(arg.as_bytes()) && is_literal(arg)
+}
+
+fn is_variable(text: &[u8]) -> bool {
+    VARIABLE.as_ref().is_some_and(|variable| variable.is_match(text))
+}
+
+/// A `Confidential` value, from a Secret or an env file, is a template for the deployment pipeline. An `Unknown` one is our
+/// own `${NAME}` placeholder for a value that is set at run time.
+fn is_literal(text: &MappedText) -> bool {
+    text.provenance() < Provenance::Confidential
 }
 
 /// What is in the data directory before the server starts.

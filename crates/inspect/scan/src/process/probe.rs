@@ -2,8 +2,9 @@
 
 use cachewright_diagnostic::MappedText;
 use cachewright_model::is_loopback;
-use cachewright_model::runtime::{Probe, ProbeAction};
+use cachewright_model::runtime::{Probe, ProbeAction, ProbeLogin};
 
+use super::inspect::is_unexpanded;
 use super::{ExecProbe, Process, shell};
 use crate::Loader;
 
@@ -68,7 +69,8 @@ fn checks_reply(command: &str) -> Option<bool> {
 
 /// Reads the options of `redis-cli`. `None` if one is unknown, or if it connects to another host.
 fn read_call(mut call: Process, addresses: &[String], mut checks_reply: Option<bool>) -> Option<ProbeAction> {
-    let mut logs_in = PASSWORD_VARIABLES.iter().any(|name| call.env.read(name).is_some());
+    let has_variable = PASSWORD_VARIABLES.iter().any(|name| call.env.read(name).is_some());
+    let mut login = if has_variable { ProbeLogin::Possible } else { ProbeLogin::None };
     let mut port = DEFAULT_PORT;
     let mut uses_tls = false;
     let mut args = call.args.iter().skip(1);
@@ -82,8 +84,11 @@ fn read_call(mut call: Process, addresses: &[String], mut checks_reply: Option<b
                 }
             }
             "-a" | "--pass" => {
-                logs_in =
-                    args.next().is_some_and(|password| !password.is_empty() && !password.starts_with("$("));
+                login = match args.next()? {
+                    password if password.is_empty() || password.starts_with("$(") => ProbeLogin::None,
+                    password if is_unexpanded(password) => ProbeLogin::NameOfVariable,
+                    _ => ProbeLogin::Possible,
+                };
             }
             "--tls" => uses_tls = true,
             // With `-e`, the client fails on an error reply. An unclear command stays unclear.
@@ -98,6 +103,8 @@ fn read_call(mut call: Process, addresses: &[String], mut checks_reply: Option<b
         }
     };
     // A server accepts these commands without a login.
-    logs_in |= matches!(command.as_str(), "auth" | "hello" | "quit");
-    Some(ProbeAction::Cli { port, uses_tls, logs_in, checks_reply })
+    if matches!(command.as_str(), "auth" | "hello" | "quit") {
+        login = ProbeLogin::Possible;
+    }
+    Some(ProbeAction::Cli { port, uses_tls, login, checks_reply })
 }

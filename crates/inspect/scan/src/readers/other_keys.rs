@@ -2,6 +2,8 @@
 //!
 //! A fingerprint records the hash of a value under its dotted path, such as `resources.requests.cpu`.
 
+use std::borrow::Cow;
+
 use cachewright_diagnostic::{MappedText, Provenance, Span};
 use cachewright_model::Fingerprints;
 use cachewright_model::runtime::Values;
@@ -36,11 +38,33 @@ pub(super) fn add_mapping(keys: &mut Fingerprints, mapping: &Yaml, interpreted: 
     }
 }
 
+/// Gives the text at a dotted path one form for all its spellings. `None` if it means the same as no such key.
+pub(super) type Normalize = for<'t> fn(&str, Option<&'t str>) -> Option<Cow<'t, str>>;
+
+/// Like [`add_mapping`], for a platform that gives its values a normal form.
+pub(super) fn add_normalized(
+    keys: &mut Fingerprints,
+    mapping: &Yaml,
+    interpreted: &[&str],
+    normalize: Normalize,
+) {
+    for leaf in leaves(mapping, interpreted) {
+        match normalize(&leaf.path, leaf.text.map(MappedText::as_str)) {
+            Some(text) => keys.add(&leaf.path, (leaf.index, Some(text)), leaf.span),
+            None if leaf.path == OMITTED => leaf.add_to(keys),
+            None => {}
+        }
+    }
+}
+
+/// The keys of a mapping besides these.
+pub(super) fn all_but<'y>(mapping: &'y Yaml, wanted: &[&str]) -> Vec<&'y str> {
+    mapping.entries().iter().map(|(key, _)| key.as_str()).filter(|key| !wanted.contains(key)).collect()
+}
+
 /// Like [`add_mapping`], for only these keys of a mapping.
 pub(super) fn add_keys(keys: &mut Fingerprints, mapping: &Yaml, wanted: &[&str]) {
-    let all = mapping.entries().iter().map(|(key, _)| key.as_str());
-    let ignored: Vec<&str> = all.filter(|key| !wanted.contains(key)).collect();
-    add_mapping(keys, mapping, &ignored);
+    add_mapping(keys, mapping, &all_but(mapping, wanted));
 }
 
 /// Fingerprints the values of a chart or an operator. `is_read` says whether a reader interprets a dotted path.

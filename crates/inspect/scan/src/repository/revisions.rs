@@ -161,6 +161,32 @@ impl Environment {
         files.eq(other_files) && self.variable_files == other.variable_files
     }
 
+    /// The files that differ from those of an earlier state. If some of them name an engine, only those: a directory of
+    /// manifests also has the files of other programs.
+    pub fn files_edited_since(&self, old: &Environment) -> Vec<String> {
+        let [old, new] = [old, self].map(|side| {
+            let files = side.sources().iter().filter(|source| !source.is_mapped());
+            let files = files.map(|source| (source.name.clone(), source.text.as_bytes()));
+            let variables = side
+                .variable_files
+                .iter()
+                .filter_map(|(path, bytes)| Some((path.display().to_string(), bytes.as_deref()?)));
+            files.chain(variables).collect::<BTreeSet<_>>()
+        });
+        let mut edited: Vec<_> = old.symmetric_difference(&new).collect();
+        let is_relevant = |(name, text): &&(String, &[u8])| {
+            self.format != Some(InputFormat::Kubernetes)
+                || crate::mentions_server(name)
+                || crate::mentions_server(text)
+        };
+        if edited.iter().any(is_relevant) {
+            edited.retain(is_relevant);
+        }
+        let mut names: Vec<String> = edited.into_iter().map(|(name, _)| name.clone()).collect();
+        names.dedup();
+        names
+    }
+
     /// What a report calls it: its main file, or the directory of manifests that have servers in several files.
     pub fn name(&self) -> PathBuf {
         let Content::Files(stack) = &self.content else { return self.path.clone() };
@@ -230,7 +256,6 @@ impl Environment {
                 model.hosts.iter().map(|host| format!("{} {}", model.name, host.address.value)).collect()
             }
             Content::Files(stack) => {
-                let servers = stack.servers.iter().filter_map(|server| server.path().file_name());
                 let caches = stack.caches.iter().map(|cache| cache.name.value.clone());
                 // Compose names its volumes after the directory, so elsewhere these are other servers.
                 let project = match self.path.parent() {
@@ -239,10 +264,12 @@ impl Environment {
                     }
                     _ => "".as_ref(),
                 };
-                servers
-                    .map(|name| format!("{}/{}", project.display(), name.display()))
-                    .chain(caches)
-                    .collect()
+                let servers = stack.servers.iter().filter_map(|server| {
+                    let identity =
+                        server.platform_identity().map_or_default(|identity| format!("{identity:?}"));
+                    Some(format!("{}/{} {identity}", project.display(), server.path().file_name()?.display()))
+                });
+                servers.chain(caches).collect()
             }
         }
     }

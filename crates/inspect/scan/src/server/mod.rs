@@ -6,6 +6,7 @@
 mod argv;
 mod config;
 mod endpoint;
+mod identity;
 mod live;
 mod memcached;
 pub mod names;
@@ -32,6 +33,7 @@ use self::argv::CommandLine;
 pub(super) use self::argv::{exits_immediately, server_binary};
 use self::config::ConfigReader;
 pub(super) use self::config::{UnreadConfig, describe_file, path_suffixes};
+pub use self::identity::PlatformIdentity;
 pub use self::live::{Intent, LiveServerInfo};
 pub(crate) use self::memcached::WrittenOption;
 pub(super) use self::memcached::written_options;

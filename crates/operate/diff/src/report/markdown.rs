@@ -118,7 +118,7 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
         if let [EnvironmentReport { changes: Some(report), .. }] = sharing[..] {
             details += &cachewright_plan::report::markdown(&report.steps);
         }
-        let title = first_of(&sharing.into_iter().map(title).collect::<Vec<_>>(), MAX_FILES);
+        let title = title(environments, &indexes);
         let open = if out.len() + details.len() <= MAX_UNFOLDED_BYTES { " open" } else { "" };
         let section = format!("\n<details{open}><summary>{title}</summary>\n{details}\n</details>\n");
         if out.len() + section.len() > MAX_BYTES {
@@ -155,20 +155,57 @@ fn rows_by_environments(environments: &[EnvironmentReport<'_>]) -> BTreeMap<Vec<
     tables
 }
 
-/// An environment in the title of a table. Markdown is not rendered inside `<summary>`, and `<code>` keeps GitHub from
-/// turning `@name` into a mention.
-fn title(environment: &EnvironmentReport<'_>) -> String {
-    let mut title = format!("<code>{}</code>", html_text(&environment.name));
-    if let Some(fate) = environment.fate() {
-        let _ = write!(title, " ({})", html_text(&fate));
-    }
+/// The title of a table that these environments share. Markdown is not rendered inside `<summary>`, and `<code>` keeps
+/// GitHub from turning `@name` into a mention.
+fn title(environments: &[EnvironmentReport<'_>], sharing: &[usize]) -> String {
+    let code = |name: &str| format!("<code>{}</code>", html_text(name));
     // Other files do not say enough about how their servers are replaced.
     let has_downtime =
         |report: &DiffReport<'_>| report.is_spec && report.diff.nodes.iter().any(NodeDiff::has_downtime);
-    if environment.changes.as_ref().is_some_and(has_downtime) {
-        title += " with downtime";
+    let mut plain = Vec::new();
+    let mut titles = Vec::new();
+    for &index in sharing {
+        let environment = &environments[index];
+        let fate = environment.fate().map_or_default(|fate| format!(" ({})", html_text(&fate)));
+        let downtime =
+            if environment.changes.as_ref().is_some_and(has_downtime) { " with downtime" } else { "" };
+        if environment.edited_files.is_empty() || !fate.is_empty() {
+            titles.push(format!("{}{fate}{downtime}", code(&environment.name)));
+        } else {
+            plain.push(index);
+        }
     }
-    title
+    titles.extend(files_of(environments, &plain, code));
+    first_of(&titles, MAX_FILES)
+}
+
+/// Where something holds that holds for the environments at `indexes`: their edited files, or else their names. An
+/// environment is only named besides its files if the same edit has another effect on another one. `code` marks up a name.
+fn files_of(
+    environments: &[EnvironmentReport<'_>],
+    indexes: &[usize],
+    code: impl Fn(&str) -> String,
+) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut by_edit: BTreeMap<&[String], Vec<&str>> = BTreeMap::new();
+    for environment in indexes.iter().map(|index| &environments[*index]) {
+        match &environment.edited_files[..] {
+            [] => names.push(code(&environment.name)),
+            files => by_edit.entry(files).or_default().push(&environment.name),
+        }
+    }
+    for (files, mut affected) in by_edit {
+        affected.dedup();
+        let list = |names: Vec<&str>| first_of(&names.into_iter().map(&code).collect::<Vec<_>>(), MAX_NAMES);
+        let mut name = list(files.iter().map(String::as_str).collect());
+        let is_for_all =
+            environments.iter().filter(|other| other.edited_files == files).count() == affected.len();
+        if !is_for_all && affected != files {
+            let _ = write!(name, " (as used by {})", list(affected));
+        }
+        names.push(name);
+    }
+    names
 }
 
 /// The first reasons why the rest of the comment may be incomplete for an environment. If there is no rest, the environment
@@ -190,9 +227,15 @@ fn not_compared_line(environments: &[EnvironmentReport<'_>]) -> String {
     let mut names = Vec::new();
     for environment in environments {
         if environment.obstacle.is_some() || environment.changes.as_ref().is_some_and(is_unread) {
-            names.push(code(&environment.name));
+            let files = if environment.edited_files.is_empty() {
+                std::slice::from_ref(&environment.name)
+            } else {
+                &environment.edited_files
+            };
+            names.extend(files.iter().map(|file| code(file)));
         }
     }
+    names.sort();
     names.dedup();
     if names.is_empty() {
         String::new()
@@ -214,23 +257,24 @@ fn new_secrets_lines(report: &DiffReport<'_>) -> Vec<String> {
 
 /// One Markdown line for each concern, by kind. A concern that several environments share is listed once.
 fn concern_lines(environments: &[EnvironmentReport<'_>]) -> BTreeMap<ConcernKind, Vec<String>> {
-    // For each concern, the deployments that have it, each with the names of its environments. The deployment is
+    // For each concern, the deployments that have it, each with the indexes of its environments. The deployment is
     // `None` if the concern is about a whole environment.
-    let mut places: BTreeMap<Concern, BTreeMap<Option<String>, Vec<String>>> = BTreeMap::new();
-    for environment in environments {
-        let name = code(&environment.name);
+    let mut places: BTreeMap<Concern, BTreeMap<Option<String>, Vec<usize>>> = BTreeMap::new();
+    for (index, environment) in environments.iter().enumerate() {
         for (deployment, concern) in environment.changes.iter().flat_map(concerns) {
-            places.entry(concern).or_default().entry(Some(deployment)).or_default().push(name.clone());
+            places.entry(concern).or_default().entry(Some(deployment)).or_default().push(index);
         }
         if let Some(concern) = obstacle(environment) {
-            places.entry(concern).or_default().entry(None).or_default().push(name);
+            places.entry(concern).or_default().entry(None).or_default().push(index);
         }
     }
 
     let mut lines: BTreeMap<ConcernKind, Vec<String>> = BTreeMap::new();
     for (Concern { kind, reason }, deployments) in places {
-        let places: Vec<String> =
-            deployments.iter().map(|(deployment, names)| place(deployment.as_deref(), names)).collect();
+        let places: Vec<String> = deployments
+            .iter()
+            .map(|(deployment, indexes)| place(deployment.as_deref(), &files_of(environments, indexes, code)))
+            .collect();
         let line = format!("- {} in {}: {reason}\n", kind.label(), first_of(&places, MAX_NAMES));
         lines.entry(kind).or_default().push(line);
     }
@@ -323,29 +367,30 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
 
     for (deployment, section) in sections(report) {
         // Subjects that have the same warning share a line.
-        let mut subjects_by_warning: BTreeMap<(ConcernKind, String), BTreeSet<String>> = BTreeMap::new();
+        let mut subjects_by_warning: BTreeMap<(String, ConcernKind, String), BTreeSet<String>> =
+            BTreeMap::new();
         for group in &section.groups {
-            for change in &group.changes {
-                for (kind, warning) in change_warnings(change, report.is_spec) {
-                    // Without a spec, a deployment is named after its primary, which stays if a replica is removed.
-                    if change.subject == Subject::Server && !report.is_spec && !group.nodes.is_empty() {
-                        for node in &group.nodes {
-                            add(&node.id().0, kind.clone(), &warning);
+            for server in report.subjects(&deployment, group) {
+                for change in &group.changes {
+                    for (kind, warning) in change_warnings(change, report.is_spec) {
+                        // The workload already names a server that is no longer declared.
+                        if change.subject == Subject::Server && !report.is_spec && !group.nodes.is_empty() {
+                            add(&server, kind, &format!("no longer declared: {warning}"));
+                        } else {
+                            let subjects =
+                                subjects_by_warning.entry((server.clone(), kind, warning)).or_default();
+                            subjects.extend(subject_names(group, change));
                         }
-                    } else {
-                        let subjects = subjects_by_warning.entry((kind, warning)).or_default();
-                        subjects.extend(subject_names(group, change));
                     }
                 }
             }
         }
-        for ((kind, warning), subjects) in subjects_by_warning {
+        for ((server, kind, warning), subjects) in subjects_by_warning {
             if let ConcernKind::Risks(_, risks) = &kind {
                 listed_risks.extend(risks.iter().map(|risk| (deployment.clone(), *risk)));
             }
-            add(&deployment, kind, &format!("{}: {warning}", first_of(&Vec::from_iter(subjects), MAX_NAMES)));
+            add(&server, kind, &format!("{}: {warning}", first_of(&Vec::from_iter(subjects), MAX_NAMES)));
         }
-
         for finding in &section.messages {
             let Message { rule, level, fields, .. } = &finding.message;
             let kind = match level {
@@ -395,15 +440,15 @@ fn list(
     environments: &[EnvironmentReport<'_>],
     lines: impl Fn(&DiffReport<'_>) -> Vec<String>,
 ) -> String {
-    let mut names: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for environment in environments {
+    let mut names: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+    for (index, environment) in environments.iter().enumerate() {
         for line in environment.changes.iter().flat_map(&lines) {
-            names.entry(line).or_default().push(code(&environment.name));
+            names.entry(line).or_default().push(index);
         }
     }
     let mut out = if names.is_empty() { String::new() } else { format!("\n**{title}**\n\n") };
-    for (line, names) in names {
-        let _ = writeln!(out, "- {}: {line}", first_of(&names, MAX_NAMES));
+    for (line, indexes) in names {
+        let _ = writeln!(out, "- {}: {line}", first_of(&files_of(environments, &indexes, code), MAX_NAMES));
     }
     out
 }
@@ -418,6 +463,8 @@ struct Row {
     server: String,
     change: String,
     cost: String,
+    /// The edited file and line. Empty if the edit only removes lines, or if the input is a spec.
+    edit: String,
 }
 
 /// The changes of an environment, without those that the top of the comment has: new servers, and what is not compared.
@@ -430,14 +477,9 @@ fn rows(report: &DiffReport<'_>) -> Vec<Row> {
             .iter()
             .flat_map(|group| &group.changes)
             .all(|change| change.subject == Subject::Files);
-        for ChangeGroup { nodes, changes } in section.groups {
-            let is_whole = nodes.iter().all(|node| node.deployment.nodes.len() == nodes.len());
-            let server = if is_whole {
-                code(&name)
-            } else {
-                format!("{} ({})", code(&name), text(&node_names(&nodes)))
-            };
-            for change in changes {
+        for group in section.groups {
+            let server = server_cell(report, &name, &group);
+            for change in group.changes {
                 let is_new_server = change.subject == Subject::Server && change.live == ComparedValue::Absent;
                 // The list of changed files only matters if nothing else explains it.
                 let is_explained = change.subject == Subject::Files && !has_only_files;
@@ -455,12 +497,35 @@ fn rows(report: &DiffReport<'_>) -> Vec<Row> {
                 if let Some(note) = &change.note {
                     let _ = write!(cell, " ({})", text(note));
                 }
-                rows.push(Row { server: server.clone(), change: cell, cost: cost(change) });
+                let place = change.span.and_then(|span| report.edited_lines.place(report.sources, span));
+                rows.push(Row {
+                    server: server.clone(),
+                    change: cell,
+                    cost: cost(change),
+                    edit: place.map_or_default(|place| code(&place)),
+                });
             }
         }
     }
     rows.extend(other_keys_row(&other_keys));
     rows
+}
+
+/// What a group of changes of the deployment `name` applies to. Its nodes are named if the others stay as they are.
+fn server_cell(report: &DiffReport<'_>, name: &str, group: &ChangeGroup<'_>) -> String {
+    let subjects = report.subjects(name, group);
+    let all_nodes = match report.diff.workloads.get(name) {
+        Some(workloads) => workloads.values().filter(|workload| subjects.contains(workload)).count(),
+        None => group.nodes.first().map_or(0, |node| node.deployment.nodes.len()),
+    };
+    let cell = first_of(&subjects.iter().map(|subject| code(subject)).collect::<Vec<_>>(), MAX_NAMES);
+    // After a change of `replicas`, the copies that are compared stand for all.
+    let is_scaled = group.changes.iter().any(|change| change.subject == Subject::Runtime("replicas"));
+    if group.nodes.is_empty() || group.nodes.len() == all_nodes || is_scaled {
+        cell
+    } else {
+        format!("{cell} ({})", text(&node_names(&group.nodes)))
+    }
 }
 
 /// One row for the keys that are only named, each with the cell of its server. Git shows their values.
@@ -474,6 +539,7 @@ fn other_keys_row(edits: &[(String, &Change)]) -> Option<Row> {
         server: first_of(&Vec::from_iter(servers), MAX_NAMES),
         change: format!("other edits: {}", first_of(&Vec::from_iter(names), MAX_KEYS)),
         cost: cost(costliest),
+        edit: String::new(),
     })
 }
 
@@ -495,10 +561,16 @@ fn cost(change: &Change) -> String {
 }
 
 fn table(rows: &[Row]) -> String {
-    let mut out =
-        if rows.is_empty() { "" } else { "\n| server | change | cost |\n|---|---|---|\n" }.to_owned();
-    for Row { server, change, cost } in rows {
-        let _ = writeln!(out, "| {server} | {change} | {cost} |");
+    let has_edits = rows.iter().any(|row| !row.edit.is_empty());
+    let mut out = match (rows, has_edits) {
+        ([], _) => "",
+        (_, true) => "\n| server | change | cost | edit |\n|---|---|---|---|\n",
+        (_, false) => "\n| server | change | cost |\n|---|---|---|\n",
+    }
+    .to_owned();
+    for Row { server, change, cost, edit } in rows {
+        let edit = if has_edits { format!(" {edit} |") } else { String::new() };
+        let _ = writeln!(out, "| {server} | {change} | {cost} |{edit}");
     }
     out
 }

@@ -4,13 +4,14 @@
 //! has an [`EnvironmentReport`] for each *environment*: a spec, or another input such as a Compose project.
 
 mod diagnostics;
+mod edit;
 mod human;
 mod json;
 mod markdown;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::report::grouping::{node_indexes_by_deployment, shared_changes};
 use cachewright_change::{Change, Subject};
@@ -22,7 +23,7 @@ use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
 use cachewright_model::{AnyNode, Model, sentinels_dir};
 use cachewright_plan::Step;
 
-use crate::new_servers::RequiredLogin;
+pub use self::edit::EditedLines;
 use crate::repository::{Obstacle, Status};
 use crate::summary::DiffSummary;
 use crate::{Diff, FindingState, Findings, NewServers};
@@ -55,9 +56,22 @@ pub struct DiffReport<'a> {
     pub sources: &'a Sources,
     /// The location of changes that have none of their own.
     pub default_span: Span,
+    /// Empty for specs.
+    pub edited_lines: EditedLines,
 }
 
 impl DiffReport<'_> {
+    /// What changes with a group of changes of the deployment `name`: without a spec, the workloads of its nodes.
+    fn subjects(&self, name: &str, group: &ChangeGroup<'_>) -> Vec<String> {
+        let Some(workloads) = self.diff.workloads.get(name) else { return vec![name.to_owned()] };
+        let names: BTreeSet<&String> = if group.nodes.is_empty() {
+            workloads.values().collect()
+        } else {
+            group.nodes.iter().filter_map(|node| workloads.get(node.id())).collect()
+        };
+        names.into_iter().cloned().collect()
+    }
+
     fn summary(&self) -> DiffSummary {
         DiffSummary::new(&self.diff, &self.steps, self.model)
     }
@@ -78,6 +92,9 @@ impl DiffReport<'_> {
 pub struct EnvironmentReport<'a> {
     /// The path of its main file.
     pub name: String,
+    /// The files of the edit. Empty for a spec, whose environment is what an edit of a shared layer changes, and if the
+    /// whole environment is new or gone.
+    pub edited_files: Vec<String>,
     pub status: Status,
     /// `None` if nothing changes, or if there is an obstacle.
     pub changes: Option<DiffReport<'a>>,
@@ -129,7 +146,13 @@ pub fn emit(
         DiffFormat::Markdown => {
             let name = report.sources.locate(report.default_span).file.to_owned();
             let changes = if report.diff.is_empty() { None } else { Some(report) };
-            markdown::render(&[EnvironmentReport { name, status: Status::Kept, changes, obstacle: None }])
+            markdown::render(&[EnvironmentReport {
+                name,
+                edited_files: Vec::new(),
+                status: Status::Kept,
+                changes,
+                obstacle: None,
+            }])
         }
         DiffFormat::Json => json::render(&report),
         DiffFormat::Junit => diagnostics::render(&report, CiFormat::Junit, paths),
@@ -171,12 +194,8 @@ fn first_of(items: &[String], limit: usize) -> String {
 /// Where new servers are reached and which login they need, such as `on 10.0.0.1 port 6379; needs no login`.
 fn describe_access(servers: &NewServers) -> String {
     const MAX_ADDRESSES: usize = 6;
-    let login = match servers.login {
-        RequiredLogin::None => "needs no login",
-        RequiredLogin::Password => "needs a password",
-        RequiredLogin::Certificate => "needs a certificate",
-        RequiredLogin::Unknown => "whether it needs a login is not known",
-    };
+    let outline = servers.outline.as_ref().map_or_default(|outline| format!("; {outline}"));
+    let login = format!("{}{outline}", servers.login.describe());
     if servers.addresses.is_empty() {
         return format!("its address is not known; {login}");
     }

@@ -18,7 +18,7 @@ use cachewright_servers::catalog::{Engine, Release, VersionRange, supported_mino
 use super::{CompareError, UpgradeRequest};
 use crate::existing::paired_names;
 use crate::findings::CheckedSide;
-use crate::report::DiffReport;
+use crate::report::{DiffReport, EditedLines};
 use crate::upgrade::{UpgradeError, added_diagnostics, is_known_version, target_engine};
 use crate::{Diff, FindingState, Findings, diff_existing};
 
@@ -61,8 +61,8 @@ impl StackComparison {
                 .or(counterpart.and_then(|other| other.release))
                 .or_else(|| stated_release(server, assumed))
         };
-        let old = Fleet::assuming(old, |server: &ExistingServer| release_of(server, &new_releases));
-        let new = Fleet::assuming(new, |server: &ExistingServer| release_of(server, &old_releases));
+        let old = Fleet::assuming(old, release, |server: &ExistingServer| release_of(server, &new_releases));
+        let new = Fleet::assuming(new, release, |server: &ExistingServer| release_of(server, &old_releases));
 
         for result in [&mut old_result, &mut new_result] {
             drop_uncounted_peers(result);
@@ -109,6 +109,7 @@ impl StackComparison {
         DiffReport {
             diff: self.diff(),
             is_spec: false,
+            edited_lines: EditedLines::new(&self.old.stack.sources, &stack.sources),
             steps: Vec::new(),
             model,
             sources: &stack.sources,

@@ -2,6 +2,7 @@
 //! list of harmless ones, and a test fails if it is not. Any other setting, such as a learned one, is not assessed.
 
 mod conditions;
+mod entrances;
 mod memcached;
 mod sentinel;
 mod server;
@@ -11,6 +12,7 @@ use cachewright_servers::names::{
     APPENDDIRNAME, APPENDFILENAME, APPENDONLY, CLUSTER_DATABASES, DATABASES, DBFILENAME, DIR,
 };
 
+pub(crate) use self::entrances::rules_out;
 use super::Harm;
 use crate::{Hazard, Risk};
 
@@ -42,6 +44,12 @@ struct RiskyChange {
     risks: &'static [Risk],
     /// What can happen, and what to check.
     warning: &'static str,
+}
+
+impl RiskyChange {
+    fn hazard(&self) -> Hazard {
+        Hazard::new(self.risks.iter().copied(), self.warning)
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -89,11 +97,24 @@ pub fn setting_hazard(
     old: &ConfigValue,
     new: &ConfigValue,
 ) -> Option<Hazard> {
+    possible_hazard(kind, key, [old, new], &|_| false)
+}
+
+/// Like [`setting_hazard`], without the warnings whose risks are all ruled out.
+pub(crate) fn possible_hazard(
+    kind: NodeKind,
+    key: &SettingKey,
+    [old, new]: [&ConfigValue; 2],
+    is_ruled_out: &dyn Fn(Risk) -> bool,
+) -> Option<Hazard> {
     let table = Table::find(kind, key, new)?;
     if table.risky_settings().chain(table.harmless()).all(|name| name != key.name()) {
         return Some(Harm::NotAssessed.hazard());
     }
-    applying_hazards(table.risky, key, old, new)
+    let applying = applying(table.risky, key, old, new);
+    let possible =
+        applying.filter(|risky| risky.risks.is_empty() || !risky.risks.iter().copied().all(is_ruled_out));
+    possible.map(RiskyChange::hazard).reduce(Hazard::and)
 }
 
 /// How a change from the old value to the new one makes a later failure worse.
@@ -107,18 +128,18 @@ pub(crate) fn later_hazard(
     if *old == ConfigValue::Unsupported {
         return None;
     }
-    applying_hazards(Table::find(kind, key, new)?.weakening, key, old, new)
+    applying(Table::find(kind, key, new)?.weakening, key, old, new)
+        .map(RiskyChange::hazard)
+        .reduce(Hazard::and)
 }
 
-fn applying_hazards(
-    entries: &[RiskyChange],
+fn applying(
+    entries: &'static [RiskyChange],
     key: &SettingKey,
     old: &ConfigValue,
     new: &ConfigValue,
-) -> Option<Hazard> {
-    let applying =
-        entries.iter().filter(|risky| risky.settings.contains(&key.name()) && !(risky.is_safe)(old, new));
-    applying.map(|risky| Hazard::new(risky.risks.iter().copied(), risky.warning)).reduce(Hazard::and)
+) -> impl Iterator<Item = &'static RiskyChange> {
+    entries.iter().filter(|risky| risky.settings.contains(&key.name()) && !(risky.is_safe)(old, new))
 }
 
 #[cfg(test)]

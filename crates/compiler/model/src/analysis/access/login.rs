@@ -9,7 +9,7 @@ use cachewright_servers::names::{
 use cachewright_servers::value::Value;
 
 use crate::users::DEFAULT_USER;
-use crate::{ConfigValue, Node, Origin, ServerSet, Setting, User};
+use crate::{ConfigValue, Node, Origin, ServerConfig, ServerSet, Setting, User};
 
 /// The first version where `bind` does not turn off protected mode (networking.c of 6.2.14 and 7.0.15).
 const PROTECTED_MODE_IGNORES_BIND: Version = Version::new(7, 0, 0);
@@ -78,20 +78,20 @@ fn is_written(node: &Node, name: &str) -> bool {
 }
 
 /// Whether protected mode refuses other hosts if no password is needed.
-pub fn protected_mode_applies(set: &ServerSet, node: &Node) -> bool {
-    let value = |name| node.config.setting(name).map(|setting| &setting.value);
+pub fn protected_mode_applies(config: &ServerConfig) -> bool {
+    let value = |name| config.setting(name).map(|setting| &setting.value);
     let is_off = value(PROTECTED_MODE) == Some(&ConfigValue::Known(Value::Bool(false)));
     let has_bind = match value(BIND) {
         None => false,
         Some(ConfigValue::Known(Value::Addresses(addresses))) => !addresses.is_empty(),
         Some(_) => true,
     };
-    !is_off && (set.target.versions.first >= PROTECTED_MODE_IGNORES_BIND || !has_bind)
+    !is_off && (config.target.versions.first >= PROTECTED_MODE_IGNORES_BIND || !has_bind)
 }
 
 /// Whether a node only accepts clients on its own host.
 pub fn refuses_other_hosts(set: &ServerSet, node: &Node) -> bool {
-    authentication(set, node) == Authentication::NotRequired && protected_mode_applies(set, node)
+    authentication(set, node) == Authentication::NotRequired && protected_mode_applies(&node.config)
 }
 
 /// Whether a password is set. An empty one does not count.

@@ -44,7 +44,7 @@ pub(super) fn links<'m>(fleet: &Fleet<'m>, is_wanted: fn(LinkKind<'_>) -> bool) 
 }
 
 /// Each node of a deployment as the end of a link, in the order of its nodes.
-fn ends<'m>(fleet: &Fleet<'m>, deployment: &'m ServerSet) -> Vec<LinkEnd<'m>> {
+pub(super) fn ends<'m>(fleet: &Fleet<'m>, deployment: &'m ServerSet) -> Vec<LinkEnd<'m>> {
     deployment
         .servers()
         .map(|server| LinkEnd { server, place: Place::Declared(fleet.host(server.node.host)) })

@@ -3,8 +3,10 @@
 //! A *peer* is one declaration of a server or sentinel, which may run as several *copies*. A link from a peer to itself
 //! represents the connections between its copies.
 
+use std::net::IpAddr;
+
 use cachewright_diagnostic::Span;
-use cachewright_servers::names::{CLUSTER_ENABLED, REQUIREPASS, SENTINEL_USER};
+use cachewright_servers::names::{CLUSTER_ENABLED, REPLICA_ANNOUNCE_IP, REQUIREPASS, SENTINEL_USER};
 
 use super::{Link, LinkEnd, LinkKind, Place, Route, partners};
 use crate::peers::{Address, Network, Peer, Peers, ReplicaSet};
@@ -119,7 +121,7 @@ fn cluster_links<'m>(nodes: &[&'m Peer]) -> Vec<Link<'m>> {
     links
 }
 
-fn link_end(peer: &Peer) -> LinkEnd<'_> {
+pub(super) fn link_end(peer: &Peer) -> LinkEnd<'_> {
     LinkEnd { server: peer.server(), place: Place::Existing(peer) }
 }
 
@@ -132,12 +134,27 @@ fn link<'m>(
     address: Option<&Address>,
 ) -> Link<'m> {
     let route = match (is_remote(client, server, address), client.network()) {
+        (false, _) if address.is_none() && is_known_by_routable_address(server, kind) => Route::SameMachine,
         (false, _) => Route::MayBeLoopback,
         (true, Network::Container(_)) => Route::BetweenContainers,
         (true, _) => Route::BetweenMachines,
     };
     let written_port = address.map(|address| address.port);
     Link { client: link_end(client), server: link_end(server), kind, span, written_port, route }
+}
+
+/// Whether sentinels know a replica by an address that is not loopback, and hand that to the other servers. They learn it
+/// from the primary, which sees what the replica announces, or else where it connects from.
+fn is_known_by_routable_address(replica: &Peer, kind: LinkKind<'_>) -> bool {
+    if !matches!(kind, LinkKind::Monitoring(_) | LinkKind::FutureReplication)
+        || replica.network() != Network::Unknown
+        || replica.is_unknown(REPLICA_ANNOUNCE_IP)
+    {
+        return false;
+    }
+    let upstream = replica.endpoint.replicaof.as_ref().map(|address| &address.host);
+    let host = replica.endpoint.announced_hosts.first().or(upstream);
+    host.is_some_and(|host| host.parse::<IpAddr>().is_ok_and(|ip| !ip.is_loopback()))
 }
 
 /// Whether a connection is known not to use loopback.

@@ -1,6 +1,7 @@
 //! The connections that servers open to each other. The rules about peers read them, and need not know whether a spec
 //! declares the servers or their own files do.
 
+mod announced;
 mod declared;
 mod existing;
 
@@ -13,7 +14,8 @@ use cachewright_servers::names::{
     SENTINEL_USER, TLS_AUTH_CLIENTS, TLS_CLUSTER, TLS_REPLICATION,
 };
 
-use crate::peers::Peer;
+pub use self::announced::{Destination, Misdirection, misdirections};
+use crate::peers::{Endpoint, Peer};
 use crate::spec::SecretRef;
 use crate::{Fleet, Host, Monitor, Origin, Part, Server, ServerConfig, Setting};
 
@@ -66,7 +68,7 @@ impl LinkKind<'_> {
 pub enum Route {
     /// It uses loopback, or the input does not show that it does not.
     MayBeLoopback,
-    /// To another address of the same machine.
+    /// To an address that is not loopback, but is or may be on the same machine.
     SameMachine,
     /// Over the private network of one machine's containers.
     BetweenContainers,
@@ -148,6 +150,13 @@ impl<'m> LinkEnd<'m> {
     /// The SHA-256 of the password at a span, if its value is known.
     pub fn password_hash(&self, span: Span) -> Option<&'m String> {
         self.peer()?.password_hashes.get(&span)
+    }
+
+    fn endpoint(&self) -> Endpoint {
+        match self.place {
+            Place::Declared(host) => Endpoint::from_node(host, &self.server),
+            Place::Existing(peer) => peer.endpoint.clone(),
+        }
     }
 
     /// Sentinels can promote any server whose priority is not 0.

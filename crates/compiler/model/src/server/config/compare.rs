@@ -13,7 +13,7 @@ use cachewright_servers::value::{Value, option_value_to_stat, parse_size};
 use super::defaults::{DETAIL_ENABLED, is_shorthand};
 use super::key::Definition;
 use super::modules::{ModuleDifference, compare_modules};
-use super::{ConfigValue, Fallback, ServerConfig, Setting, SettingKey, UnknownValue};
+use super::{Candidates, ConfigValue, Fallback, ServerConfig, Setting, SettingKey, UnknownValue};
 use crate::users::{UserDifference, compare_users};
 use crate::{NodeKind, Origin, Property, PropertyEntry, PropertyValue};
 
@@ -51,6 +51,8 @@ pub struct SettingDifference {
     pub key: SettingKey,
     pub old: Setting,
     pub new: Setting,
+    /// The values that the old and the new setting may have.
+    pub candidates: [Candidates; 2],
     /// False if a value is not known, so that the two may be the same after all.
     pub is_certain: bool,
 }
@@ -183,7 +185,11 @@ impl ServerConfig {
             }
             _ => Outcome::Different,
         };
+        let candidates = [self.candidates(&old_key), new.candidates(key)];
+        let is_assumed = candidates != [Candidates::One, Candidates::One];
+        // "No difference" is a claim too, so a value that is written is compared with all that the other side may have.
         let is_certain = match outcome {
+            _ if is_assumed => false,
             Outcome::Same => return None,
             Outcome::Different => true,
             Outcome::MayDiffer => false,
@@ -195,7 +201,7 @@ impl ServerConfig {
         if are_defaults && !(is_certain && is_in_both) {
             return None;
         }
-        Some(SettingDifference { key: key.clone(), old: before, new: after, is_certain })
+        Some(SettingDifference { key: key.clone(), old: before, new: after, candidates, is_certain })
     }
 
     /// Whether the setting is a path, and both mean the same by it: `/data/` is `/data`, which a server reports.

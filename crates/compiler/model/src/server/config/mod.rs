@@ -2,6 +2,7 @@
 //! server and a managed service each produce a [`ServerConfig`]. What a difference costs or risks is up to
 //! `cachewright-change`.
 
+mod assumed;
 mod compare;
 mod defaults;
 mod doubts;
@@ -24,6 +25,7 @@ use cachewright_servers::catalog::{Target, VersionRange};
 use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, ACLFILE, CLUSTER_ENABLED, DAEMONIZE, DIR, PIDFILE};
 use cachewright_servers::value::{Defaults, Value, runtime_value};
 
+pub use self::assumed::{Assumed, Candidates};
 pub use self::compare::{Differences, PropertyDifference, SettingDifference, compare};
 pub(crate) use self::defaults::PAGE_BYTES;
 pub use self::doubts::{Doubt, Doubts};
@@ -46,6 +48,7 @@ pub struct ServerConfig {
     /// Only a sentinel has any.
     pub(crate) sentinel: Option<Box<SentinelSettings>>,
     pub doubts: Arc<Doubts>,
+    pub assumed: Assumed,
     pub users: Users,
     /// The modules that its image loads without a `loadmodule` line, by name. `None` if it may have any.
     pub bundled_modules: Option<BTreeMap<String, Module>>,
@@ -91,6 +94,7 @@ impl ServerConfig {
             settings: Layered::default(),
             sentinel: None,
             doubts: Arc::default(),
+            assumed: Assumed::Nothing,
             users: Users::default(),
             bundled_modules: Some(BTreeMap::new()),
             running_modules: None,

@@ -384,6 +384,14 @@ impl Endpoint {
         self.ports.as_ref().is_none_or(|ports| ports.contains(&port))
     }
 
+    /// The ports that its container publishes for it on its machine.
+    pub fn machine_ports(&self) -> impl Iterator<Item = u16> {
+        let is_container = matches!(self.network, Network::Container(_));
+        let own =
+            self.forwarded_ports.iter().filter(move |entry| is_container && self.listens_on(entry.target));
+        own.filter_map(|entry| entry.published)
+    }
+
     fn is_forwarded_from(&self, port: u16) -> bool {
         self.forwarded_ports
             .iter()

@@ -6,6 +6,7 @@
 
 mod address;
 mod assemble;
+mod complete;
 mod endpoint;
 mod peer;
 mod resolver;
@@ -36,8 +37,14 @@ impl Peers {
     /// The same servers, but also with the links that are only likely, as `import` assumes them. `None` if that changes
     /// no set.
     pub fn with_assumptions(&self) -> Option<Self> {
-        let peers = Peers::linked_by(self.resolver.clone().with_assumptions(), self.all.clone());
+        let peers = self.clone().assuming();
         (peers.sets != self.sets).then_some(peers)
+    }
+
+    /// Like [`Self::with_assumptions`], even if that changes no set.
+    #[must_use]
+    pub fn assuming(self) -> Self {
+        Peers::linked_by(self.resolver.with_assumptions(), self.all)
     }
 
     /// Groups the peers into the sets that `resolver` finds, but keeps apart the files that do not run together.

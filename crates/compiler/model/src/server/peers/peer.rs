@@ -33,6 +33,20 @@ pub struct Peer {
 }
 
 impl Peer {
+    /// A peer of which only the settings are known, and not the users.
+    pub fn new(name: Spanned<String>, endpoint: Endpoint, set: ServerSet, monitors: Vec<Monitor>) -> Self {
+        Peer {
+            name,
+            endpoint,
+            set,
+            knowledge: Knowledge::of(&[]),
+            monitors,
+            sentinel_id: None,
+            has_known_users: false,
+            password_hashes: BTreeMap::new(),
+        }
+    }
+
     pub fn node(&self) -> &Node {
         &self.set.nodes[0]
     }

@@ -29,7 +29,7 @@ pub use self::network::{
     PortScope, PublishedPort, ServiceAddress,
 };
 pub use self::placement::{Placement, ProjectName, Workload};
-pub use self::probe::{Probe, ProbeAction, ProbeKind};
+pub use self::probe::{Probe, ProbeAction, ProbeKind, ProbeLogin};
 pub use self::start::{Start, UnitType};
 pub use self::values::Values;
 use crate::spec::Platform;

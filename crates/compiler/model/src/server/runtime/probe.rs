@@ -45,9 +45,18 @@ pub enum ProbeAction {
     Cli {
         port: u16,
         uses_tls: bool,
-        /// False only if it certainly sends no password.
-        logs_in: bool,
+        login: ProbeLogin,
         /// Whether an error reply fails the probe; `None` if that is unknown.
         checks_reply: Option<bool>,
     },
+}
+
+/// What a client in a probe sends as its password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProbeLogin {
+    None,
+    /// The text `$NAME`, which nothing expands.
+    NameOfVariable,
+    /// Something that may be the password, or a command that needs none.
+    Possible,
 }

@@ -9,6 +9,8 @@ pub struct Values {
     pub read: Fingerprints,
     /// The values that cachewright does not interpret.
     pub unread: Fingerprints,
+    /// Whether they are the resource of an operator, and not the values of a chart.
+    pub is_resource: bool,
     /// Whether the release has one exact chart version, and the chart replaces its pods whenever that changes.
     pub restarts_on_bump: bool,
     /// Whether the chart is known to replace its pods whenever their configuration file changes.

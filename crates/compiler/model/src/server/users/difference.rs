@@ -66,6 +66,8 @@ pub struct AccessDifference {
     pub skips_sanitizing: Option<bool>,
     /// Whether anyone can log in as the new user, and not as the old one.
     pub opens: bool,
+    /// Whether it is disabled before and after, so that its rules concern no client.
+    pub stays_off: bool,
     /// What only the new user may do, as the rules that would grant it: commands, patterns, databases and selectors.
     pub gained: Vec<AclRule>,
     /// What only the old user may do, in the same form.

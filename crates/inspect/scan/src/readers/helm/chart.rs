@@ -151,11 +151,37 @@ pub(super) fn highest_version(constraint: &str) -> Version {
     alternatives.fold(Version::new(0, 0, 0), Version::max)
 }
 
+/// Whether an exact version meets a constraint.
+pub(super) fn allows(constraint: &str, version: &str) -> bool {
+    let version = highest_in_range(version);
+    let mut ranges = constraint.split("||").map(str::trim);
+    ranges.any(|range| (lowest_in_range(range)..=highest_in_range(range)).contains(&version))
+}
+
+/// The version that a constraint without `||` starts with, such as 21.0.0 for `21.x` or `>=21 <22`.
+fn lowest_in_range(range: &str) -> Version {
+    let bound =
+        if range.starts_with('<') { "" } else { range.trim_start_matches(['>', '=', '~', '^', ' ', 'v']) };
+    from_numbers(&leading_numbers(bound), 0)
+}
+
+/// The numbers of a version, up to its first wildcard.
+fn leading_numbers(version: &str) -> Vec<u16> {
+    let words = version.trim_start_matches(['=', ' ', 'v']).split(['.', '-', '+', '_', ' ', ',']);
+    words.take(3).map_while(|word| word.parse().ok()).collect()
+}
+
+/// The version with these first numbers, and `rest` for the others.
+fn from_numbers(numbers: &[u16], rest: u16) -> Version {
+    let [major, minor, patch] = [0, 1, 2].map(|index| numbers.get(index).copied().unwrap_or(rest));
+    let [major, minor] = [major, minor].map(|number| u8::try_from(number).unwrap_or(u8::MAX));
+    Version { major, minor, patch }
+}
+
 /// Like [`highest_version`], for a constraint without `||`.
 fn highest_in_range(range: &str) -> Version {
     let (operator, bound) = upper_bound(range);
-    let words = bound.trim_start_matches(['=', ' ', 'v']).split(['.', '-', '+', '_', ' ', ',']);
-    let mut numbers: Vec<u16> = words.take(3).map_while(|word| word.parse().ok()).collect();
+    let mut numbers = leading_numbers(bound);
 
     // Keep the numbers that the constraint fixes. The others become as high as possible.
     match operator.trim() {
@@ -171,9 +197,7 @@ fn highest_in_range(range: &str) -> Version {
         }
         _ => {}
     }
-    let [major, minor, patch] = [0, 1, 2].map(|index| numbers.get(index).copied().unwrap_or(u16::MAX));
-    let [major, minor] = [major, minor].map(|number| u8::try_from(number).unwrap_or(u8::MAX));
-    Version { major, minor, patch }
+    from_numbers(&numbers, u16::MAX)
 }
 
 /// The operator and the version that limit a constraint from above. The operator is empty for an inclusive bound. A

@@ -8,7 +8,7 @@ use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::text::code_lines;
 
-use super::chart::{Chart, highest_version};
+use super::chart::{Chart, allows, highest_version};
 use super::values::{merge, value_at, with_path, without_template_lines};
 use crate::readers::kubernetes::mark_placeholders;
 use crate::readers::other_keys;
@@ -33,6 +33,8 @@ pub(in crate::readers) struct Release {
     pub namespace: Option<String>,
     /// The directory and the `Chart.yaml` of a chart in the repository.
     pub(super) local_chart: Option<(PathBuf, Yaml)>,
+    /// The `Chart.lock` of that chart. Null if it has none.
+    pub(super) lock: Yaml,
     /// For a file of values alone, the engine that it is named after.
     pub engine_of_path: Option<Engine>,
     /// Whether it is a dependency of a chart in the repository.
@@ -82,6 +84,9 @@ impl Release {
 
         let dependencies_span = metadata["dependencies"].span;
         self.local_chart = Some((dir.to_owned(), metadata));
+        if let Ok(file) = loader.load(&dir.join("Chart.lock"), FileKind::Values, self.chart.span()) {
+            self.lock = Yaml::parse_or_report(&file.text, &mut loader.diagnostics).pop().unwrap_or_default();
+        }
         if let Ok(file) = loader.load(&dir.join("values.yaml"), FileKind::Values, self.chart.span()) {
             self.add_text(&file.text, dependencies_span);
         }
@@ -194,7 +199,8 @@ impl Release {
             if !self.enables(dependency) {
                 continue;
             }
-            let mut release = Release::new(key, chart, &dependency["repository"], &dependency["version"]);
+            let mut release =
+                Release::new(key, chart, &dependency["repository"], self.installed_version(dependency));
             release.add_values(&self.values[key.as_str()]);
             // Helm passes `global` down. A null would delete the dependency's own global values instead.
             if !self.values["global"].is_null()
@@ -216,6 +222,20 @@ impl Release {
         self.chart = MappedText::default();
         releases.push(self);
         releases
+    }
+
+    /// The version that `helm dependency build` installs: the locked one, if the constraint allows it. Helm refuses a lock
+    /// that is out of date, and `helm dependency update` then follows the constraint.
+    fn installed_version<'y>(&'y self, dependency: &'y Yaml) -> &'y Yaml {
+        let constraint = &dependency["version"];
+        let entries = self.lock["dependencies"].items().iter();
+        let mut locked = entries
+            .filter(|entry| entry["name"].as_str() == dependency["name"].as_str())
+            .map(|entry| &entry["version"]);
+        let is_allowed = |version: &&Yaml| {
+            version.as_str().is_some_and(|version| allows(constraint.as_str().unwrap_or("*"), version))
+        };
+        locked.find(is_allowed).unwrap_or(constraint)
     }
 
     /// Whether the values enable a dependency. The first condition that is set decides.

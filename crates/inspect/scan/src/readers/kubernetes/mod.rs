@@ -11,6 +11,7 @@ mod operators;
 mod pod;
 mod releases;
 mod runtime;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod volumes;

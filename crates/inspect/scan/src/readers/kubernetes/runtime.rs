@@ -5,10 +5,11 @@
 
 use cachewright_diagnostic::{MappedText, Provenance, Spanned};
 use cachewright_model::Fingerprints;
-use cachewright_model::runtime::{Limits, Probe, ProbeAction, ProbeKind, Runtime};
+use cachewright_model::runtime::{Limits, Probe, ProbeAction, ProbeKind, Runtime, Workload};
 
 use super::network::container_port;
 use super::pod::Pod;
+use super::stored::stored_value;
 use crate::process::{Container, Environment, ExecProbe};
 use crate::readers::capabilities::dropped_setuid;
 use crate::readers::other_keys;
@@ -64,8 +65,8 @@ impl Pod<'_> {
 
     /// Fingerprints the keys that are not interpreted, so that `diff` still sees an edit of them.
     fn add_other_keys(&self, container: &Yaml, keys: &mut Fingerprints) {
-        other_keys::add_mapping(keys, self.spec, &INTERPRETED_IN_POD);
-        other_keys::add_mapping(keys, container, &INTERPRETED_IN_CONTAINER);
+        add_fields(keys, self.spec, &INTERPRETED_IN_POD);
+        add_fields(keys, container, &INTERPRETED_IN_CONTAINER);
 
         // The other containers share the server's network and can share its files, so their edits count too. But a server that
         // is not the first container is only a helper of the application beside it.
@@ -75,17 +76,21 @@ impl Pod<'_> {
         {
             // Build a pod spec that has only the other containers, so that their paths still start with `containers`.
             let others = self.spec["containers"].with_value(YamlValue::Sequence(others.to_vec().into()));
-            let entries = [(MappedText::derived("containers", others.span), others)];
-            other_keys::add_mapping(keys, &self.spec.with_value(YamlValue::Mapping(entries.into())), &[]);
-            other_keys::add_keys(keys, self.spec, &["initContainers"]);
+            add_fields(keys, &under("containers", &others), &[]);
+            add_only(keys, self.spec, &["initContainers"]);
         }
 
         // Of the workload's own keys, only the immutable ones count. The others only say how many pods there are, and how
         // they are replaced.
         let workload = self.workload.spec();
-        other_keys::add_keys(keys, workload, &Runtime::FIXED_KEYS);
+        add_only(keys, workload, &Runtime::FIXED_KEYS);
+        // Before `apps/v1`, the selector could be left out, and was then made of the labels of the pods.
+        if workload["selector"].is_null() && self.kind != Workload::Pod {
+            let labels = &workload["template"]["metadata"]["labels"];
+            add_fields(keys, &under("selector", &under("matchLabels", labels)), &[]);
+        }
         // Any edit of the template replaces the pods, which is how `kubectl rollout restart` works.
-        other_keys::add_keys(keys, &workload["template"]["metadata"], &["annotations", "labels"]);
+        add_only(keys, &workload["template"]["metadata"], &["annotations", "labels"]);
     }
 
     /// Adds the probes in `yaml` to the container. An `exec` probe is kept as a command, to be interpreted with the container.
@@ -113,6 +118,20 @@ impl Pod<'_> {
             }
         }
     }
+}
+
+/// Fingerprints the fields of a mapping as the API server stores them, except the `interpreted` ones.
+fn add_fields(keys: &mut Fingerprints, mapping: &Yaml, interpreted: &[&str]) {
+    other_keys::add_normalized(keys, mapping, interpreted, stored_value);
+}
+
+fn add_only(keys: &mut Fingerprints, mapping: &Yaml, wanted: &[&str]) {
+    add_fields(keys, mapping, &other_keys::all_but(mapping, wanted));
+}
+
+/// A mapping with one key.
+fn under(key: &str, value: &Yaml) -> Yaml {
+    value.with_value(YamlValue::Mapping([(MappedText::derived(key, value.span), value.clone())].into()))
 }
 
 /// The variables as the command of a probe sees them. The kubelet only expands literal values there: see

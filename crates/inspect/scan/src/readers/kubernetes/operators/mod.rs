@@ -8,6 +8,7 @@ mod spotahome;
 use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, builtin};
+use cachewright_model::runtime::Values;
 use cachewright_servers::catalog::Engine;
 use cachewright_servers::catalog::image::{ImageReference, Product};
 
@@ -54,7 +55,7 @@ pub(super) fn read(
         pod_sets(resource, manifests).into_iter().flat_map(|pods| pods.servers(loader)).collect();
     // Fingerprint the whole `spec`, so that `diff` also sees an edit of a key that is not interpreted.
     let is_read = |path: &str| READ_KEYS.iter().any(|end| path.ends_with(end));
-    let values = Arc::new(other_keys::values(resource.spec(), is_read));
+    let values = Arc::new(Values { is_resource: true, ..other_keys::values(resource.spec(), is_read) });
     for runtime in servers.iter_mut().filter_map(|server| server.runtime.as_mut()) {
         runtime.values = Some(values.clone());
     }
