@@ -88,7 +88,7 @@ fn a_value_only_restarts_the_pods_that_get_it() {
         ("", "replica: {nodeSelector: {a: b}}", "replica.nodeSelector"),
         ("", "metrics: {resources: {limits: {cpu: 1}}}", "metrics.resources"),
         ("service: {ports: {redis: 6380}}", "", "[app-redis-master: published ports]"),
-        ("", "nameOverride: kv", "replacement"),
+        ("", "nameOverride: kv", "[app-kv-master: server][app-redis-master: server]"),
     ] {
         assert_eq!(changes((chart, NO_VOLUME), (chart, &values(master, others))), expected);
     }

@@ -78,10 +78,10 @@ fn a_chart_and_its_manifests_are_compared_by_settings_and_version() {
 
     <details open><summary><code>app.yaml</code></summary>
 
-    | server | change | cost |
-    |---|---|---|
-    | `app-redis-master` | `version` `redis 8.2.0 → redis 8.2.1` | restart |
-    | `app-redis-master` | `hz` `10 → 20` | restart |
+    | server | change | cost | edit |
+    |---|---|---|---|
+    | `app-redis-master` | `version` `redis 8.2.0 → redis 8.2.1` | restart | `app.yaml:13` |
+    | `app-redis-master` | `hz` `10 → 20` | restart | `app.yaml:14` |
 
     </details>
     ");
@@ -143,12 +143,12 @@ fn nothing_that_the_model_of_a_chart_makes_up_is_shown() {
 
     <details open><summary><code>app.yaml</code></summary>
 
-    | server | change | cost |
-    |---|---|---|
-    | `app-redis-master` | `port` `6379 → 0` | restart, check first |
-    | `app-redis-master` | `tls-port` `0 → 6379` | restart |
-    | `app-redis-master` | `volumes` `a volume of the chart at /data → kept at /data` | restart, check first |
-    | `app-redis-master` | other edits: `pod template` | restart, not assessed |
+    | server | change | cost | edit |
+    |---|---|---|---|
+    | `app-redis-master` | `port` `6379 → 0` | restart, check first |  |
+    | `app-redis-master` | `tls-port` `0 → 6379` | restart |  |
+    | `app-redis-master` | `volumes` `a volume of the chart at /data → kept at /data` | restart, check first | `app.yaml:11` |
+    | `app-redis-master` | other edits: `pod template` | restart, not assessed |  |
 
     </details>
     ");
@@ -166,10 +166,10 @@ fn a_newer_chart_points_to_helm_template() {
 
     <details open><summary><code>app.yaml</code></summary>
 
-    | server | change | cost |
-    |---|---|---|
-    | `app-redis-master` | `version` `redis 8.2.0 → redis (version not stated)` | restart, not assessed |
-    | `app-redis-master` | `chart version` `22.0.1 → 25.0.1` | restart, not assessed |
+    | server | change | cost | edit |
+    |---|---|---|---|
+    | `app-redis-master` | `version` `redis 8.2.0 → redis (version not stated)` | restart, not assessed | `app.yaml:6` |
+    | `app-redis-master` | `chart version` `22.0.1 → 25.0.1` | restart, not assessed | `app.yaml:6` |
 
     </details>
     ");
@@ -185,8 +185,8 @@ fn a_server_and_its_sentinel_have_their_own_ports() {
     let comment = comment_between("app.yaml", &old, &old.replace("ClusterIP", "LoadBalancer"));
     let rows: Vec<&str> = comment.lines().filter(|line| line.contains("`published ports`")).collect();
     assert_snapshot!(rows.join("\n"), @"
-    | `app-redis-node` | `published ports` `6379 (in the cluster) → 6379 (load balancer)` | apply the Service, check first |
-    | `sentinels-mymaster` | `published ports` `26379 (in the cluster) → 26379 (load balancer)` | apply the Service, check first |
+    | `app-redis-node` | `published ports` `6379 (in the cluster) → 6379 (load balancer)` | apply the Service, check first | `app.yaml:8` |
+    | `app-redis-node/sentinel` | `published ports` `26379 (in the cluster) → 26379 (load balancer)` | apply the Service, check first | `app.yaml:8` |
     ");
 }
 
@@ -368,13 +368,13 @@ fn an_edit_of_a_chart_is_named_in_the_terms_of_its_values() {
     assert_snapshot!(comment_between("app.yaml", &old, &old.replace("Count: 3", "Count: 2")), @"
     ### Risks
 
-    - **removal** in `app-redis-replicas-2` of `app.yaml`: make sure that no client depends on this node's address
+    - **removal** in `app-redis-replicas` of `app.yaml`: replicas: make sure that no client depends on this node's address
 
     <details open><summary><code>app.yaml</code></summary>
 
     | server | change | cost |
     |---|---|---|
-    | `app-redis-master` (app-redis-replicas-2) | `server` removed | check first |
+    | `app-redis-replicas` | `replicas` `3 → 2` | servers stop, check first |
 
     </details>
     ");
@@ -393,4 +393,164 @@ fn a_default_memory_limit_names_the_value_that_replaces_it() {
     team.write("app.yaml", &same_limit);
     assert!(!team.run("cachewright check .", 1).contains("chart's default"));
     assert!(!comment_between("app.yaml", &old, &same_limit).contains("restart"));
+}
+
+const QUEUE: &str = "apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: queue}
+spec:
+  serviceName: queue
+  selector: {matchLabels: {app: queue}}
+  template:
+    metadata: {labels: {app: queue}}
+    spec:
+      containers:
+        - name: redis
+          image: redis:8.2.1
+          args: [--appendonly, 'yes']
+          ports: [{containerPort: 6379}]
+          resources: {requests: {cpu: 500m}}
+          volumeMounts: [{name: data, mountPath: /data}]
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec: {resources: {requests: {storage: 1Gi}}}
+";
+
+const CHART: &str = "apiVersion: v2
+name: shop
+version: 1.0.0
+dependencies:
+  - {name: redis, version: '>=19.0.0 <23.0.0', repository: 'https://charts.bitnami.com/bitnami'}
+";
+
+#[test]
+fn a_change_names_its_edited_file_and_its_workload() {
+    let files = [("compose.yaml", COMPOSE), ("compose.override.yaml", "services: {web: {image: nginx}}\n")];
+    let comment = comment_for(&files, "sed -i s/512m/256m/ compose.yaml");
+    assert!(comment.contains("| `compose.yaml:5` |") && !comment.contains("override"), "{comment}");
+
+    let values = "redis: {fullnameOverride: queue, replica: {persistence: {storageClass: slow}}}\n";
+    let comment =
+        comment_for(&[("Chart.yaml", CHART), ("values.yaml", values)], "sed -i s/slow/fast/ values.yaml");
+    assert!(comment.contains("**manual** in `queue-replicas` of `values.yaml`:"), "{comment}");
+}
+
+#[test]
+fn only_the_identity_on_its_platform_pairs_a_server() {
+    let in_shop = QUEUE.replace("{name: queue}", "{name: queue, namespace: shop}");
+    for (from, to) in [("namespace: shop", "namespace: data"), ("{name: queue,", "{name: jobs,")] {
+        let comment = comment_between("queue.yaml", &in_shop, &in_shop.replace(from, to));
+        for text in [
+            "**data-loss**",
+            "no longer declared: Redis 8.2.1; saves its data on a volume",
+            "**New servers**",
+        ] {
+            assert!(comment.contains(text), "{comment}");
+        }
+    }
+    // The volume stays with the project.
+    let comment = comment_between("compose.yaml", COMPOSE, &COMPOSE.replace("cache:", "kv:"));
+    assert!(comment.contains("**removal**") && !comment.contains("data-loss"), "{comment}");
+
+    let operator = "apiVersion: redis.redis.opstreelabs.in/v1beta2\nkind: Redis\nmetadata: {name: queue}\n\
+                    spec: {kubernetesConfig: {image: quay.io/opstree/redis:v8.2.1}}\n";
+    let comment = comment_for(
+        &[("a/queue.yaml", QUEUE), ("edited", operator)],
+        "rm -r a; mkdir b; mv edited b/queue.yaml",
+    );
+    assert!(comment.contains("no longer declared") && !comment.contains("(was "), "{comment}");
+}
+
+#[test]
+fn a_claim_that_becomes_an_empty_dir_is_a_loss_with_any_image() {
+    let old = QUEUE
+        .replace("redis:8.2.1", "registry.example.com/redis:8")
+        .replace("          args: [--appendonly, 'yes']\n", "");
+    let (head, _) = old.split_once("  volumeClaimTemplates").unwrap();
+    let comment = comment_between(
+        "queue.yaml",
+        &old,
+        &format!("{head}      volumes: [{{name: data, emptyDir: {{}}}}]\n"),
+    );
+    assert!(comment.contains("**data-loss**") && comment.contains("emptyDir at /data"), "{comment}");
+}
+
+#[test]
+fn a_claim_about_a_default_holds_for_every_possible_version() {
+    let adding = |line: &str| {
+        comment_between(
+            "redis.conf",
+            "port 6379\nbind 127.0.0.1\n",
+            &format!("port 6379\nbind 127.0.0.1\n{line}\n"),
+        )
+    };
+    // The default changed in 7.0, so neither value is known to be a change, or to be none.
+    for value in ["yes", "no"] {
+        let comment = adding(&format!("repl-diskless-sync {value}"));
+        assert!(comment.contains(&format!("`(not set) → {value}`")), "{comment}");
+    }
+    assert!(adding("hz 20").contains("`10 → 20`"));
+    assert!(!adding("hz 10").contains("hz"));
+    // With a file, Redis 6.0 has no save points by default.
+    let comment = adding("save \"\"");
+    assert!(
+        comment.contains("**data-loss** in `redis.conf`: save: if it runs Redis 6.2 or later"),
+        "{comment}"
+    );
+}
+
+#[test]
+fn the_lock_file_says_which_chart_runs() {
+    let lock = "dependencies:\n- {name: redis, version: 19.6.0}\n";
+    let files = [("Chart.yaml", CHART), ("Chart.lock", lock), ("values.yaml", "redis: {}\n")];
+    let comment = comment_for(&files, "sed -i s/19.6.0/22.0.7/ Chart.lock");
+    assert!(
+        comment.contains("**irreversible**") && comment.contains("`redis 7.2.5 → redis 8.2.1`"),
+        "{comment}"
+    );
+    // Helm does not install from a lock that the range no longer allows.
+    let comment = comment_for(&files, "sed -i \"s/'>=.*0.0'/22.0.7/\" Chart.yaml");
+    assert!(comment.contains("`redis 7.2.5 → redis 8.2.1`"), "{comment}");
+}
+
+#[test]
+fn a_field_that_the_api_server_stores_the_same_is_no_change() {
+    let is_silent = |old: &str, new: &str| !comment_between("queue.yaml", old, new).contains("###");
+    for (from, to) in [
+        ("  serviceName", "  podManagementPolicy: OrderedReady\n  serviceName"),
+        ("spec: {resources", "spec: {volumeMode: Filesystem, resources"),
+        ("1Gi", "1024Mi"),
+        ("500m", "'0.5'"),
+        ("6379}", "6379, protocol: TCP}"),
+        ("      containers", "      restartPolicy: Always\n      containers"),
+    ] {
+        assert!(is_silent(QUEUE, &QUEUE.replace(from, to)), "{to}");
+    }
+    let beta =
+        QUEUE.replace("apps/v1", "apps/v1beta1").replace("  selector: {matchLabels: {app: queue}}\n", "");
+    assert!(is_silent(&beta, QUEUE));
+    assert!(!is_silent(QUEUE, &QUEUE.replace("1Gi", "1G")));
+}
+
+#[test]
+fn ports_addresses_and_passwords_are_judged_together() {
+    for (old, new, risk) in [
+        ("protected-mode yes", "protected-mode yes\nbind 127.0.0.1 ::1", None),
+        ("protected-mode no", "protected-mode no\nbind 127.0.0.1 ::1", Some("**lockout**")),
+        ("requirepass a\nprotected-mode yes", "requirepass a\nprotected-mode no", None),
+        ("protected-mode yes", "protected-mode no", Some("**exposure**")),
+        (
+            "port 0\nunixsocket /run/a\nunixsocketperm 700",
+            "port 0\nunixsocket /run/a\nunixsocketperm 777",
+            Some("**exposure**"),
+        ),
+    ] {
+        let comment = comment_between(
+            "redis.conf",
+            &format!("maxmemory 1gb\n{old}\n"),
+            &format!("maxmemory 1gb\n{new}\n"),
+        );
+        let found = ["**lockout**", "**exposure**"].into_iter().find(|risk| comment.contains(risk));
+        assert_eq!(found, risk, "{comment}");
+    }
 }

@@ -17,7 +17,7 @@ const ALLOWED: [(&str, &str); 6] = [
         "recognizes unsupported Terraform modules by their names",
     ),
     ("crates/compiler/model/src/spec/records/platform.rs", "decodes the key `platform`"),
-    ("crates/compiler/model/src/platform.rs", "finds a row, and a service's table, by name"),
+    ("crates/compiler/model/src/spec/platform.rs", "finds a row, and a service's table, by name"),
     ("crates/compiler/servers/src/catalog/managed.rs", "finds a service's table by name"),
 ];
 

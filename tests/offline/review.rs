@@ -339,10 +339,10 @@ fn the_restart_of_a_cache_without_a_volume_is_no_risk() {
 
     <details open><summary><code>queue.yaml</code></summary>
 
-    | server | change | cost |
-    |---|---|---|
-    | `queue` | `memory limit` `300M → 512M` | restart |
-    | `queue` | `data` restarts empty | restart |
+    | server | change | cost | edit |
+    |---|---|---|---|
+    | `queue` | `memory limit` `300M → 512M` | restart | `queue.yaml:10` |
+    | `queue` | `data` restarts empty | restart |  |
 
     </details>
     ");
@@ -392,8 +392,8 @@ fn a_new_server_has_its_own_findings_and_address() {
 
     **New servers**
 
-    - `pages.yaml`: `pages` on the network of its containers; needs no login
-    - `redis.conf`: `redis.conf` on its Unix socket only; needs no login
+    - `pages.yaml`: `pages` on the network of its containers; needs no login; Redis 7.2.4; has no persistent volume for its data
+    - `redis.conf`: `redis.conf` on its Unix socket only; needs no login; version not stated; saves its data
     ");
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
+use cachewright_test_servers::files::tree;
 use serde_json::Value;
 
 #[test]
@@ -88,4 +89,54 @@ fn cargo(args: &[&str]) -> String {
         .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
+}
+
+/// ARCHITECTURE.md has the order. Files import most types from the top of the crate, so a name stands for its directory.
+#[test]
+fn each_directory_of_model_only_uses_those_before_it() {
+    const ORDER: [&str; 5] = ["spec", "server", "declared", "analysis", "lower"];
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/compiler/model/src");
+    let words = |text: &str| -> BTreeSet<String> {
+        text.split(|c: char| !c.is_alphanumeric() && c != '_')
+            .filter(|word| !word.is_empty())
+            .map(str::to_owned)
+            .collect()
+    };
+    // What each directory gives to the top of the crate: its name, its public modules, and its exported types.
+    let exports = ORDER.map(|dir| {
+        let text = std::fs::read_to_string(src.join(dir).join("mod.rs")).unwrap();
+        let mut names = BTreeSet::from([dir.to_owned()]);
+        for statement in
+            text.split(';').filter_map(|statement| statement.rsplit_once("\npub").map(|(_, rest)| rest))
+        {
+            let is_module = statement.starts_with(" mod ");
+            let is_export = |word: &String| {
+                if is_module {
+                    word != "mod"
+                } else {
+                    statement.contains("use self::") && word.starts_with(char::is_uppercase)
+                }
+            };
+            names.extend(words(statement).into_iter().filter(is_export));
+        }
+        names
+    });
+    assert!(exports[2].contains("Deployment") && exports[3].contains("failover"));
+    for (index, dir) in ORDER.iter().enumerate() {
+        for (path, bytes) in tree(&src.join(dir)).into_iter().filter(|(path, _)| {
+            path.extension().is_some_and(|end| end == "rs") && !path.ends_with("tests.rs")
+        }) {
+            let text = String::from_utf8(bytes).unwrap();
+            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            for import in code.split("use crate::").skip(1).filter_map(|rest| rest.split(';').next()) {
+                let first = if import.starts_with('{') { import } else { import.split("::").next().unwrap() };
+                let is_later = |name: &String| {
+                    exports[..=index].iter().all(|names| !names.contains(name))
+                        && exports[index + 1..].iter().any(|names| names.contains(name))
+                };
+                let later: Vec<String> = words(first).into_iter().filter(is_later).collect();
+                assert!(later.is_empty(), "{dir}/{} uses {later:?}", path.display());
+            }
+        }
+    }
 }

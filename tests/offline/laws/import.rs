@@ -24,9 +24,12 @@ use cachewright_scan::input::read_stack;
 use cachewright_test_fleets::generated::TOPOLOGIES;
 use cachewright_test_servers::corpus::Corpus;
 use cachewright_test_servers::corpus_tests;
+use cachewright_test_servers::files::tree;
 use cachewright_test_servers::sampling::is_sampled;
 
-use super::inputs::{Input, corpus_files, existing_files, generated_files, sample};
+use super::inputs::{
+    Input, cases_with_several_files, corpus_files, existing_files, generated_files, is_loose_file, sample,
+};
 use super::{Exception, assert_partial_law};
 use crate::support::cli::run_in;
 
@@ -219,6 +222,18 @@ fn a_mistake_between_files_is_the_same_rule_in_their_import() {
         assert!(found.iter().any(|found| found.name == rule), "{}", texts[1]);
         assert_eq!(violations(&stack), Some(Vec::new()), "{}", texts[1]);
     }
+}
+
+/// The files of a case are often for several hosts, and only show their mistake together.
+#[test]
+#[ignore = "is slow: run scripts/test"]
+fn the_laws_hold_for_the_files_of_a_case_together() {
+    let inputs = cases_with_several_files();
+    assert_partial_law(50, &inputs, &[], |input| {
+        let files = tree(&input.path).into_keys().filter(|path| is_loose_file(path));
+        let paths: Vec<_> = files.map(|path| input.path.join(path)).collect();
+        violations(&read_stack(&paths, AccessPolicy::Repository { allowed: &[] }).ok()?)
+    });
 }
 
 #[test]

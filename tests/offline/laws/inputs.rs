@@ -157,6 +157,37 @@ pub(super) fn generated_files(one_in: usize) -> Vec<Input> {
     sample(generated_specs(), one_in).iter().filter_map(Input::rendered).collect()
 }
 
+/// The directories of the cases that have only configuration files, of several servers, and a sentinel or replica among them.
+pub(super) fn cases_with_several_files() -> Vec<Input> {
+    let mut cases = Vec::new();
+    for entry in fs::read_dir(repo_path("tests/data/cases"))
+        .unwrap()
+        .map(Result::unwrap)
+        .filter(|entry| entry.path().is_dir())
+    {
+        let files = tree(&entry.path());
+        let texts: Vec<_> = files
+            .iter()
+            .filter(|(path, _)| is_loose_file(path))
+            .map(|(_, bytes)| String::from_utf8_lossy(bytes))
+            .collect();
+        let has_peers =
+            texts.iter().any(|text| text.contains("replicaof") || text.contains("sentinel monitor"));
+        if texts.len() > 1
+            && has_peers
+            && files.keys().all(|path| path.extension().is_none_or(|end| end != "yaml"))
+        {
+            cases.push(Input::on_disk(format!("cases/{}", entry.file_name().display()), entry.path()));
+        }
+    }
+    cases
+}
+
+/// Whether a file of a case is the configuration of a server, and not its corrected twin.
+pub(super) fn is_loose_file(path: &Path) -> bool {
+    path.extension().is_some_and(|end| end == "conf") && !path.starts_with("fixed")
+}
+
 /// Other people's files among the examples and the cases: redis.conf, Compose files, manifests, units and so on.
 pub(super) fn existing_files() -> Vec<Input> {
     let mut files = Vec::new();

@@ -10,6 +10,7 @@ mod coverage;
 mod diffs;
 mod import;
 mod inputs;
+mod layers;
 mod own_output;
 mod same_edit;
 mod saved_files;

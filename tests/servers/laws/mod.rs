@@ -1,6 +1,7 @@
 //! Property tests across commands, called laws, that need real servers. `tests/offline/laws` has the others.
 
 mod diff;
+mod entrances;
 mod import;
 mod up;
 mod verdicts;

@@ -218,7 +218,7 @@ fn data_dirs(deployment: &Deployment) -> BTreeSet<String> {
     if deployment.is_memcached() {
         return BTreeSet::new();
     }
-    deployment.servers().filter_map(|config| config.config.text(DIR).map(str::to_owned)).collect()
+    deployment.servers().filter_map(|server| server.config.text(DIR).map(str::to_owned)).collect()
 }
 
 /// Each deployment of the new spec, with the secrets that its nodes get both before and after the edit.

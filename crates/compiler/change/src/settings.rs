@@ -71,7 +71,8 @@ fn has_users(config: &ServerConfig) -> bool {
 /// Whether a server has no `requirepass` because its default user has passwords of its own.
 pub(super) fn is_replaced_by_users(config: &ServerConfig) -> bool {
     let has_passwords = |user: &User| user.can_log_in() && !user.is_open();
-    config.in_effect(REQUIREPASS).value == ConfigValue::Unset
+    has_users(config)
+        && config.in_effect(REQUIREPASS).value == ConfigValue::Unset
         && config.users.get(DEFAULT_USER).is_some_and(has_passwords)
 }
 

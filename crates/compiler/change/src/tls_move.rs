@@ -217,7 +217,7 @@ impl TlsMove {
         match setting.as_str() {
             TLS_CLUSTER | TLS_REPLICATION => change.hazard = self.link_hazard(&setting),
             PORT if self.to.plain_port.is_none() && self.to.tls_port.is_some() => {
-                change.hazard = Some(Harm::ClosedPlainPort.hazard())
+                change.hazard = Some(Harm::ClosedPlainPort.hazard());
             }
             // With TLS off, its other settings have no effect. The changes of the ports carry the risks.
             name if name != TLS_PORT && name.starts_with("tls-") && !self.to.uses_tls() => {

@@ -83,6 +83,11 @@ pub(super) fn abbreviated_quoted_list(names: &[String]) -> String {
     }
 }
 
+/// Whether any setting for TLS is invalid or could not be read.
+pub(super) fn has_unknown_tls(set: &ServerSet) -> bool {
+    set.doubts.about_all().is_some() || set.doubts.iter().any(|(name, _)| name.starts_with("tls-"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -94,9 +99,4 @@ mod tests {
         assert_eq!(abbreviated_quoted_list(&names(3)), "`c0`, `c1` and `c2`");
         assert_eq!(abbreviated_quoted_list(&names(5)), "`c0`, `c1`, `c2` and 2 more");
     }
-}
-
-/// Whether any setting for TLS is invalid or could not be read.
-pub(super) fn has_unknown_tls(set: &ServerSet) -> bool {
-    set.doubts.about_all().is_some() || set.doubts.iter().any(|(name, _)| name.starts_with("tls-"))
 }

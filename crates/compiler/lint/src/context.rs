@@ -61,7 +61,7 @@ impl Subject {
         let context = |owner| Context { fleet, rule, owner, found: &found };
         match *self {
             Subject::Servers(check) => {
-                fleet.servers().for_each(|set| check(&context(Some(set.owner())), set))
+                fleet.servers().for_each(|set| check(&context(Some(set.owner())), set));
             }
             Subject::ServersAndSentinels(check) => {
                 fleet.servers_and_sentinels().for_each(|set| check(&context(Some(set.owner())), set));

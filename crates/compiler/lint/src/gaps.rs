@@ -26,17 +26,17 @@ impl Gap {
 
 /// The gaps of one set. `knowledge` is that of its fleet. `is_partly_parsed` says whether a file of its spec has a syntax
 /// error.
-pub fn gaps(knowledge: Knowledge, deployment: &ServerSet, is_partly_parsed: bool) -> BTreeSet<Gap> {
-    let mut knowledge = knowledge.on(deployment.platform);
-    let has_no_settings = deployment.doubts.about_all().is_some() || is_partly_parsed;
-    let has_invalid_user = deployment.users.iter().any(|user| !user.rules_valid);
+pub fn gaps(knowledge: Knowledge, set: &ServerSet, is_partly_parsed: bool) -> BTreeSet<Gap> {
+    let mut knowledge = knowledge.on(set.platform);
+    let has_no_settings = set.doubts.about_all().is_some() || is_partly_parsed;
+    let has_invalid_user = set.users.iter().any(|user| !user.rules_valid);
     // A fact whose part of the spec has errors counts as unreadable.
     let has_errors = [
         (Fact::Settings, has_no_settings),
-        (Fact::Users, has_invalid_user || deployment.lacks(&[Part::Users])),
-        (Fact::Links, deployment.lacks(&[Part::Replication, Part::Observer, Part::Auth])),
-        (Fact::Replicas, !deployment.all_nodes_resolved || deployment.lacks(&[Part::Replicas])),
-        (Fact::Intent, deployment.lacks(&[Part::Survives])),
+        (Fact::Users, has_invalid_user || set.lacks(&[Part::Users])),
+        (Fact::Links, set.lacks(&[Part::Replication, Part::Observer, Part::Auth])),
+        (Fact::Replicas, !set.all_nodes_resolved || set.lacks(&[Part::Replicas])),
+        (Fact::Intent, set.lacks(&[Part::Survives])),
     ];
     for (fact, has_error) in has_errors {
         if has_error && knowledge.known.has(fact) {
@@ -51,19 +51,17 @@ pub fn gaps(knowledge: Knowledge, deployment: &ServerSet, is_partly_parsed: bool
         gaps.extend(needs.without(knowledge.known).iter().map(Gap::Fact));
     }
     if !has_no_settings {
-        let names = deployment.doubts.iter().map(|(name, _)| name);
-        gaps.extend(
-            names.filter(|name| is_setting(deployment, name)).map(|name| Gap::Setting(name.to_owned())),
-        );
+        let names = set.doubts.iter().map(|(name, _)| name);
+        gaps.extend(names.filter(|name| is_setting(set, name)).map(|name| Gap::Setting(name.to_owned())));
     }
     gaps
 }
 
 /// Whether the catalog has a setting of this name. Other names are not gaps: no rule reads them, and printing one could
 /// reveal a misplaced password.
-fn is_setting(deployment: &ServerSet, name: &str) -> bool {
-    if deployment.is_memcached() {
+fn is_setting(set: &ServerSet, name: &str) -> bool {
+    if set.is_memcached() {
         return memcached::option(name).is_some();
     }
-    deployment.lookup_directive(name).is_some() || sentinel::directive(deployment.target, name).is_some()
+    set.lookup_directive(name).is_some() || sentinel::directive(set.target, name).is_some()
 }

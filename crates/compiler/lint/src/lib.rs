@@ -1,20 +1,22 @@
-//! The rules that check a model. `cachewright-compile` runs them on a spec, and `cachewright-scan` on other files.
+//! The rules that check servers and specs. `cachewright-compile` runs them on a spec, and `cachewright-scan` on other files.
 //!
 //! Nothing here changes the model, connects to a server or prints. Parsing and lowering are in `cachewright-model`.
 //! The rules for measurements are in `cachewright-analyze`, and those of `drift` and `diff` in their crates.
 //!
-//! [`check`] runs the rules on a model from any source, and [`apply_lints`] gives their findings the levels of `[lints]`.
+//! [`check`] runs the rules on a spec, and [`check_servers`] on any other input. [`apply_lints`] gives their findings the
+//! levels of `[lints]`.
 //!
 //! # Modules
 //!
 //! | module | contains |
 //! |---|---|
 //! | `rules` | one file for each rule |
+//! | `context` | what a rule runs on, and how it reports |
 //! | `lints` | the table `[lints]` |
 //! | [`example`] | the failing and the fixed example on the page of a rule |
 //! | `gaps` | the unreadable or invalid parts of an input that keep rules from running |
 //! | `fault_tolerance` | what can fail at once, and what a set survives |
-//! | `access`, `memcached`, `nodes`, `runtime`, `threshold` | helpers that rules share |
+//! | `access`, `nodes`, `runtime`, `threshold` | helpers that rules share |
 //!
 //! # Adding a rule
 //!
@@ -23,17 +25,20 @@
 //! ```text
 //! rule!("high-hz", group: Operations, level: Warning, enabled: ByDefault, needs: Settings);
 //!
-//! fn check(model: &Model, diagnostics: &mut Diagnostics) { … }
+//! checks!(Servers(check));
+//!
+//! fn check(cx: &Context<'_>, set: &ServerSet) { … }
 //! ```
 //!
-//! The macro registers the rule through the `inventory` crate, so there is no list. `needs` lists the [`Fact`]s that the
+//! `checks!` registers the function through the `inventory` crate, so there is no list. It names a `Subject` from
+//! `context.rs`; choose `Spec` only for a rule about what no server has. `needs` lists the [`Fact`]s that the
 //! rule reads, and it runs on every input that shows them. No other file decides that, and the rule does not ask what kind
 //! of input it has: advice that names keys of a spec goes into `help_for_spec`, and the same advice for other files into `help_for_files`.
 //!
-//! - Read settings through [`ReadConfig`](cachewright_model::ReadConfig), and name them with the constants in
-//!   [`cachewright_servers::names`]. Settings that are invalid or unknown are in `invalid_settings`. Skip whatever depends on them.
+//! - Read settings through [`ServerConfig`](cachewright_model::ServerConfig), and name them with the constants in
+//!   [`cachewright_servers::names`]. Skip whatever depends on a setting for which `is_unknown` holds.
 //! - A rule that compares one setting with a fixed value fills in a `Threshold`.
-//! - A rule about what servers need from each other reads [`Model::links`], which every input has in the same form.
+//! - A rule about what servers need from each other reads [`Fleet::links`], which every input has in the same form.
 //! - A rule about containers or units uses `HostedServer`. A new fact for it goes into `cachewright_model::runtime`, and
 //!   the observed symptom into `tests/servers/containers/symptoms.toml`.
 //! - What a platform cannot do belongs in its directory of `cachewright-platforms`.

@@ -1,13 +1,14 @@
-//! The spec language, and the fleet that a spec describes.
+//! The spec language, the one model of a server, and the questions that rules and reports ask about it.
 //!
 //! [`spec::load()`] merges the layers of a spec, and [`lower_layers`] turns them into a [`Model`]: names are looked up,
 //! engines and versions are known, settings are typed and nodes are placed. Lowering reports what it cannot resolve.
 //! Whether the whole makes sense is up to the rules in `cachewright-lint`, and only a [`Checked`] model is rendered. This
 //! crate does no I/O: the caller supplies the files through a [`spec::FileReader`].
 //!
-//! A model has [`Host`]s and [`Deployment`]s. A deployment has [`Node`]s of one [`NodeKind`]: servers, sentinels or
-//! memcached. Every [`Setting`] knows its [`Origin`]. [`ReadConfig`] is the one way to read the settings in effect: the
-//! spec's value, or else the version's default.
+//! A model has [`Host`]s and [`Deployment`]s. A deployment is a [`ServerSet`] of one [`NodeKind`]: servers, sentinels or
+//! memcached. Other inputs give the same sets, so code about a [`Server`] need not know where it is from. Every [`Setting`]
+//! knows its [`Origin`]. [`ServerConfig`] is the one way to read the settings in effect: the input's value, or else the
+//! version's default.
 //!
 //! ```
 //! use std::path::Path;
@@ -41,16 +42,16 @@
 //!
 //! # Modules
 //!
-//! - [`spec`]: parsing, layers and records. `record!` declares each key once, for the decoder, the JSON Schema and the
-//!   reference. A secret is only a name, [`spec::SecretRef`].
-//! - `lower`: from records to the model, with one file for each part.
-//! - [`placement`]: the hosts, ports and slots of a cluster's nodes.
-//! - `server_config`: [`ServerConfig`], the settings, users and modules of one server from any source, and [`compare`].
-//! - [`users`]: ACL users and their permissions.
-//! - [`failover`]: which nodes replicate from which, and which can take over.
-//! - [`sizing`]: the memory that keyspaces and servers need.
-//! - [`peers`] and [`runtime`]: which server an address means, which servers form a set, and the container or unit of a
-//!   server without a spec.
+//! Each directory only uses those before it.
+//!
+//! 1. [`spec`]: parsing, layers and records. `record!` declares each key once, for the decoder, the JSON Schema and the
+//!    reference. A secret is only a name, [`spec::SecretRef`].
+//! 2. `server`: [`Server`], [`ServerSet`] and [`Fleet`]; [`ServerConfig`] and [`compare`]; ACL [`users`]; the [`runtime`] of a
+//!    server without a spec; and [`peers`], which decides which server an address means and which servers form a set.
+//! 3. `declared`: [`Model`] and [`Deployment`], with what only a spec has.
+//! 4. `analysis`: who can do what ([`access`]), who connects to whom ([`links`]), who takes over ([`failover`]), where a
+//!    cluster's nodes go ([`placement`]), and how much memory they need ([`sizing`]).
+//! 5. `lower`: from records to the model, with one file for each part.
 //!
 //! # From a setting in the spec to the model
 //!
@@ -59,16 +60,16 @@
 //! 3. `lower/config.rs` merges profiles, deployment and node.
 //! 4. `lower/derived/` adds what follows from hosts, topology and users.
 //!
-//! `cachewright-scan` builds the model of a server that has no spec, and takes step 2 from [`setting_parser`].
+//! `cachewright-scan` builds the set of a server that has no spec, and takes step 2 from [`setting_parser`].
 //! [`lower_cache`] builds the model of an [`ExistingCache`] of a managed service.
 //!
-//! Once the files parse, one run reports all mistakes. A setting with an error goes into `invalid_settings`, and rules
+//! Once the files parse, one run reports all mistakes. A setting with an error gets a [`Doubt`], and rules
 //! skip what depends on it. What could not be read of an existing server is an [`Unknown`].
 //! [`Knowledge`] lists the facts that an input shows, which decides the rules that run.
 //!
 //! # Platforms
 //!
-//! `platform.rs` has the [`Capabilities`] of each platform, from `schemas/platforms.toml`.
+//! `spec/platform.rs` has the [`Capabilities`] of each platform, from `schemas/platforms.toml`.
 //! `lower/platform.rs` gives each node in a container or on a managed service a host of its own, so that other code can
 //! treat all nodes the same. `lower/managed.rs` translates settings into the parameters of a managed service.
 //!
@@ -78,12 +79,12 @@
 //! |---|---|
 //! | a key of the spec | its record in `spec/records/`, and its meaning in `lower/` |
 //! | a library | `schemas/libraries.toml`, and `LibraryName` in `spec/records/deployment.rs` |
-//! | the commands that the Python client may send | `users/keyspaces.rs` |
-//! | what keys cost in memory | `schemas/memory.toml` for a version, `sizing/redis.rs` for a structure |
+//! | the commands that the Python client may send | `lower/users/keyspaces.rs` |
+//! | what keys cost in memory | `schemas/memory.toml` for a version, `analysis/sizing/redis.rs` for a structure |
 //! | what a first spec's errors suggest | `spec/misplaced.rs`, `lower/sentinel_example.rs` |
 //! | what counts as a secret in a spec | `spec/secrets.rs` |
-//! | when two settings or modules are the same; two users | `server_config/compare.rs`; `users/difference.rs` |
-//! | which server an address means; which servers connect to which | `peers/endpoint.rs` and `resolver.rs`; `peers/link/` |
+//! | when two settings or modules are the same; two users | `server/config/compare.rs`; `server/users/difference.rs` |
+//! | which server an address means; which servers connect to which | `server/peers/endpoint.rs` and `resolver.rs`; `analysis/links/` |
 //! | a module: its commands and types; its file in an image; its line | `schemas/modules.toml`; `images.toml`; `lower/modules.rs` |
 
 mod analysis;

@@ -72,7 +72,7 @@ pub fn may_seem_down(node: &AnyNode<'_>, monitor: &Monitor) -> bool {
     let down_after = monitor
         .settings
         .get(DOWN_AFTER_MILLISECONDS)
-        .and_then(|setting| setting.first_word()?.parse::<u64>().ok());
+        .and_then(|setting| u64::try_from(setting.number()?).ok());
     node.target().versions.first < FIRST_WITHOUT_BLOCK
         && node.deployment.tls.is_some_and(|tls| tls.replication)
         && down_after.is_some_and(|timeout| timeout < SAFE_DOWN_AFTER)

@@ -240,8 +240,7 @@ fn is_runtime_option(setting: &Setting, version: Version) -> bool {
 
 /// The limit on open files that a server needs to serve `maxclients` clients.
 pub fn client_files(node: &AnyNode<'_>) -> u64 {
-    let clients =
-        node.directives().and_then(|config| number_setting(&config, MAXCLIENTS)).unwrap_or_default();
+    let clients = node.directives().and_then(|config| number_setting(config, MAXCLIENTS)).unwrap_or_default();
     (clients + Service::RESERVED_FDS).max(Service::MIN_OPEN_FILES)
 }
 

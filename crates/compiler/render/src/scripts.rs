@@ -138,7 +138,7 @@ pub fn memcached_reloads(node: &AnyNode<'_>) -> bool {
 pub(super) fn start_parts(model: &Model, node: &AnyNode<'_>) -> Vec<Script> {
     let is_on_host = !node.platform().has_containers();
     let mut parts = secret_parts(model, node);
-    let may_persist = node.directives().and_then(|config| config.persists()) != Some(false);
+    let may_persist = node.directives().and_then(cachewright_model::ServerConfig::persists) != Some(false);
     // A server may find data files at its start if it saves them, if it gets a snapshot from a peer, or if an earlier
     // server left some on its host.
     let may_have_data =

@@ -105,8 +105,8 @@ fn vars_file(
         common.extend([
             ("required_dirs", list(required_dirs(node))),
             ("required_files", list(required_files(node))),
-            ("notifies", flag(config.is_some_and(|config| service_type(&config) == "notify"))),
-            ("logs_to_device", flag(config.is_some_and(|config| logs_to_standard_stream(&config)))),
+            ("notifies", flag(config.is_some_and(|config| service_type(config) == "notify"))),
+            ("logs_to_device", flag(config.is_some_and(logs_to_standard_stream))),
         ]);
     }
 
@@ -249,7 +249,8 @@ fn server_variables(
     };
     let replicates_from = primary.filter(|primary| primary.id != node.id);
     let any_peer_may_save = peers.iter().any(|peer| {
-        AnyNode::new(deployment, peer).directives().and_then(|config| config.persists()) != Some(false)
+        AnyNode::new(deployment, peer).directives().and_then(cachewright_model::ServerConfig::persists)
+            != Some(false)
     });
     let is_cache = deployment.is_cache_node(node);
     let mut variables = Variables::new();

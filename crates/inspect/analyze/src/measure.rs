@@ -71,7 +71,7 @@ pub fn endpoints<'m>(
             spec: Some((model, *node)),
             keyspaces,
             connection_details: ConnectionDetails::new(model, node, access),
-            endpoint: Endpoint::from_node(model.host(node.host()), &node),
+            endpoint: Endpoint::from_node(model.host(node.host()), node),
             place: Place::new(model, node, access),
             connect_options,
             may_lack_sentinels: false,

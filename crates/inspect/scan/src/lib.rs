@@ -43,8 +43,8 @@
 //!    and the user's scripts, and `server` loads the configuration in the same order as the server. `managed` hands
 //!    Terraform and API responses to the readers of `cachewright_platforms`, which return caches. [`running`] adds
 //!    running servers.
-//! 3. [`existing`] builds the model and the `ServerConfig` of each server, with `lower_server` from its lines or with
-//!    `lower_reported` from its report. Nothing else interprets the lines. It runs the rules on each server
+//! 3. [`existing`] builds the `Server` of each, in `existing/lower/`, from its lines or from
+//!    its report. Nothing else interprets the lines. It runs the rules on each server
 //!    alone, and then on the servers that work together. The rules see stand-ins in place of secrets, which `conceal`
 //!    has marked along the way.
 //! 4. `locate` moves findings and fixes to the user's files.
@@ -72,6 +72,7 @@
 //! | an operator | its templates in `schemas/operators.toml`, and a file in `readers/kubernetes/operators/` |
 //! | a Helm chart | `schemas/charts.toml`, its template in `templates/charts/`, and that name in `readers/helm/template.rs` |
 //! | the files or the API of a managed service | nothing here: its directory in `cachewright_platforms` |
+//! | which whole files a server accepts | `conf_check.rs` |
 //! | what counts as a secret in other people's files | `conceal/` |
 //! | a fact that rules can need | `existing/knowledge.rs`, and `Fact` in `cachewright_diagnostic` |
 //! | a kind of environment or output directory, for `diff` and `render --check` | `repository/` |

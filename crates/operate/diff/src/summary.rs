@@ -11,6 +11,7 @@ use cachewright_model::Model;
 use cachewright_plan::{Group, Operation, Step};
 
 use super::{Diff, NodeDiff, keyspaces};
+use crate::existing::REPLICAS;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct DiffSummary {
@@ -26,6 +27,8 @@ pub(super) struct DiffSummary {
     pub changed_at_runtime: usize,
     /// Nodes whose changes are neither commands nor a restart, such as a new Service or workload.
     pub changed_otherwise: usize,
+    /// Without a spec: nodes whose workload gets another number of replicas.
+    pub scaled: usize,
     /// Nodes that only get new files, and keep running as they are.
     pub files_only: usize,
     /// Nodes that need a restart.
@@ -91,6 +94,11 @@ impl DiffSummary {
         }
 
         let diagnostics = diff.diagnostics.iter().flat_map(|batch| batch.diagnostics.iter());
+        summary.scaled = diff
+            .nodes
+            .iter()
+            .filter(|entry| entry.changes.iter().any(|change| change.subject == REPLICAS))
+            .count();
         summary.partly_compared = diff.partly_compared();
         summary.errors = diagnostics.filter(|diagnostic| diagnostic.level == Level::Error).count();
         (summary.changed_keyspaces, summary.queues_to_drain) = keyspaces::count(&diff.deployments);

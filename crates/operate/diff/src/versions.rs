@@ -80,7 +80,7 @@ pub(super) fn version_change(servers: &ServerPair<'_, '_>) -> Option<Change> {
     let starts_to_check_locale = !old.has_directive(LOCALE_COLLATE) && new.has_directive(LOCALE_COLLATE);
     if starts_to_check_locale
         && servers.inherits_locale
-        && wanted.text(LOCALE_COLLATE).as_deref().is_none_or(str::is_empty)
+        && wanted.text(LOCALE_COLLATE).is_none_or(str::is_empty)
     {
         notes.push(format!(
             "{new_name} exits if `LANG` names a locale that is not installed: check the host with `locale -a`, or set \

@@ -163,7 +163,7 @@ impl<'m> Edit<'m> {
         };
         let mut on_host = OnHost {
             needs_install: self.old_files.get(&old.name()) != self.new_files.get(&node.name()),
-            listeners: old.directives().and_then(|config| Listeners::from_config(&config)),
+            listeners: old.directives().and_then(Listeners::from_config),
             ..OnHost::default()
         };
         let old_dir = NodeLayout::new(self.old, old).data_dir;

@@ -312,7 +312,7 @@ impl Member {
             wanted_priority: number(REPLICA_PRIORITY).unwrap_or_default(),
             min_replicas: number(MIN_REPLICAS_TO_WRITE).unwrap_or_default(),
             wanted_memory_limit: node.directives().and_then(|config| config.bytes(MAXMEMORY)).unwrap_or(0),
-            evictable: node.directives().map_or(Evictable::Nothing, |config| Evictable::from_config(&config)),
+            evictable: node.directives().map_or(Evictable::Nothing, Evictable::from_config),
             ..Member::default()
         }
     }

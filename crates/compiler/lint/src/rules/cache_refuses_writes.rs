@@ -36,7 +36,7 @@ fn check(cx: &Context<'_>, set: &ServerSet) {
 }
 
 /// Whether a node is limited and evicts nothing. `unlimited-memory` reports nodes without a limit.
-fn never_evicts<'m>(node: &'m Node) -> bool {
+fn never_evicts(node: &Node) -> bool {
     let limited = node.config.bytes(MAXMEMORY).is_some_and(|bytes| bytes > 0);
     limited && node.config.enum_value(MAXMEMORY_POLICY) == Some("noeviction")
 }

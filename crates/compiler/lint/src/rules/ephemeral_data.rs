@@ -34,7 +34,7 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
     let runtime = server.runtime;
     let config = server.redis()?;
     let dir = server.data_dir()?;
-    let is_mounted = is_data_dir_mounted(server) || is_data_file_mounted(runtime, &config, &dir);
+    let is_mounted = is_data_dir_mounted(server) || is_data_file_mounted(runtime, config, &dir);
     // Other rules report a missing directory and a configuration file that is never read. Either may be the cause.
     let has_other_finding =
         !runtime.files.missing_dirs.is_empty() || !runtime.files.unused_config_files.is_empty();
@@ -45,14 +45,14 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
     // Nothing can be mounted at the root, so there the server has to move instead.
     let is_root = dir.parent().is_none();
     let dir = dir.display();
-    let volume = runtime.files.mounts.iter().find(|mount| is_for_data(mount, runtime, &config));
+    let volume = runtime.files.mounts.iter().find(|mount| is_for_data(mount, runtime, config));
     let (diagnostic, target) = if let Some(volume) = volume {
         let title =
             format!("{server} saves its data in {dir}, but its volume is at {}", volume.path.display());
         (cx.finding(volume.span, title), "the volume")
     } else {
         let title = format!("{server} saves its data in {dir}, where no volume is mounted");
-        (cx.finding(requested_persistence(server, &config)?, title), "a volume")
+        (cx.finding(requested_persistence(server, config)?, title), "a volume")
     };
     let next_step = if is_root { "set `dir` to its path".to_owned() } else { format!("mount that at {dir}") };
     let mut diagnostic = diagnostic.help(format!("copy the data into {target}, then {next_step}"));

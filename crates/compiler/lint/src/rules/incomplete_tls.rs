@@ -126,7 +126,7 @@ fn check_spec(cx: &Context<'_>, model: &Model) {
         if let Topology::Sentinel { monitor, .. } = &deployment.topology
             && let Some(sentinels) = model.sentinel_set(&monitor.sentinel_set)
         {
-            cx.report_all(check_sentinels_agree(cx, deployment, &monitor, sentinels));
+            cx.report_all(check_sentinels_agree(cx, deployment, monitor, sentinels));
         }
     }
 }

@@ -118,28 +118,28 @@ fn server_claims<'m>(fleet: &Fleet<'m>, servers: &'m ServerSet, node: &'m Node) 
     if servers.is_unknown(&[PORT, TLS_PORT, TLS_CLUSTER, CLUSTER_PORT]) {
         return Vec::new();
     }
-    let config = servers.server(node);
+    let server = servers.server(node);
     let claim = |purpose, port, setting| PortClaim {
         machine: fleet.machine_address(node.host),
         udp: false,
         port,
-        span: config.setting_or_node_span(setting),
+        span: server.setting_or_node_span(setting),
         node_span: node.span,
         owner: if fleet.peers.declares(node) { &node.id.0 } else { &servers.name.value },
         host: node.host,
         purpose,
     };
     let main_use = if servers.is_server() { PortUse::Clients } else { PortUse::Sentinel };
-    let port = config.config.configured_integer(PORT).unwrap_or(i128::from(node.port));
-    let tls_port = config.config.configured_integer(TLS_PORT).unwrap_or(0);
+    let port = server.config.configured_integer(PORT).unwrap_or(i128::from(node.port));
+    let tls_port = server.config.configured_integer(TLS_PORT).unwrap_or(0);
     let mut claims = vec![claim(main_use, port, PORT), claim(PortUse::Tls, tls_port, TLS_PORT)];
 
     if servers.in_cluster() {
-        let explicit_port = config.config.configured_integer(CLUSTER_PORT).unwrap_or(0);
+        let explicit_port = server.config.configured_integer(CLUSTER_PORT).unwrap_or(0);
         // Without `cluster-port`, the bus is at a fixed offset from the client port of the same protocol, even if
         // that is 0.
         let (base, setting) =
-            if config.config.bool_equals(TLS_CLUSTER, true) { (tls_port, TLS_PORT) } else { (port, PORT) };
+            if server.config.bool_equals(TLS_CLUSTER, true) { (tls_port, TLS_PORT) } else { (port, PORT) };
         if explicit_port != 0 {
             claims.push(claim(PortUse::ExplicitBus, explicit_port, CLUSTER_PORT));
         } else if base != 0 || tls_port != 0 {

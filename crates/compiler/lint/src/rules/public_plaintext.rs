@@ -33,8 +33,8 @@ fn check_redis(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
         return None;
     }
     let name = &set.name.value;
-    let config = set.server(node);
-    let bound: Vec<_> = match config.config.value(BIND) {
+    let config = &node.config;
+    let bound: Vec<_> = match config.value(BIND) {
         Some(Value::Addresses(addresses)) => {
             addresses.iter().map(|bytes| String::from_utf8_lossy(bytes)).collect()
         }
@@ -42,7 +42,7 @@ fn check_redis(cx: &Context<'_>, set: &ServerSet) -> Option<Diagnostic> {
     };
     // In `bind`, a leading `-` marks an address as optional.
     let bound = bound.iter().map(|address| address.trim_start_matches('-'));
-    let address = public_address(cx.fleet, node, bound, config.config.span(BIND))?;
+    let address = public_address(cx.fleet, node, bound, config.span(BIND))?;
     let title = format!("`{name}` uses plain text on the internet: `{}` is a public address", address.value);
     Some(
         cx.finding(address.span, title)

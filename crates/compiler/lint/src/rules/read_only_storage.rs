@@ -13,15 +13,15 @@ use cachewright_servers::names::{
 use crate::runtime::HostedServer;
 use crate::{Context, checks, rule};
 
-rule!("read-only-storage", group: Durability, level: Error, enabled: ByDefault, needs: Runtime | Links);
+rule!("read-only-storage", group: Durability, level: Error, enabled: ByDefault, needs: Runtime | Addresses);
 checks!(Hosted(check), Fleet(check_watched));
 
 fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
     if server.runtime.has_known_mounts() {
         let found = check_sentinel_file(cx, server)
             .or_else(|| check_data_dir(cx, server))
-            .or_else(|| check_output(cx, &server, LOGFILE))
-            .or_else(|| check_output(cx, &server, UNIXSOCKET));
+            .or_else(|| check_output(cx, server, LOGFILE))
+            .or_else(|| check_output(cx, server, UNIXSOCKET));
         cx.report_all(found);
     }
 }
@@ -30,8 +30,9 @@ fn check(cx: &Context<'_>, server: &HostedServer<'_>) {
 fn check_watched(cx: &Context<'_>) {
     let mut seen = BTreeSet::new();
     for Link { server, .. } in cx.fleet.links_where(|kind| matches!(kind, LinkKind::Monitoring(_))) {
-        // A script may ask the sentinels for the role at each start.
-        if let Some(runtime) = server.runtime().filter(|runtime| runtime.has_known_mounts())
+        // A script, such as that of a chart, may ask the sentinels for the role at each start.
+        if let Some(runtime) =
+            server.runtime().filter(|runtime| runtime.has_known_mounts() && runtime.values.is_none())
             && !server.is_unknown(REPLICAOF)
             && let Some(file) = &runtime.files.config_file
             && let Some(mount) = runtime.mount_containing(file)

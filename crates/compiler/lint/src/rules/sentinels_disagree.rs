@@ -36,7 +36,7 @@ fn check(cx: &Context<'_>) {
             peer.endpoint
                 .monitored
                 .iter()
-                .filter_map(|(name, address)| check_address(cx, &cx.fleet.peers, peer, name, address)),
+                .filter_map(|(name, address)| check_address(cx, cx.fleet.peers, peer, name, address)),
         );
     }
 }

@@ -178,8 +178,7 @@ fn uses_default_dir(server: &DataDirClaim<'_>) -> bool {
 
 /// The plain-text port and the TLS port, with 0 for one that is not set.
 fn ports(server: &DataDirClaim<'_>) -> [i128; 2] {
-    let config = server.servers.server(server.node);
-    [PORT, TLS_PORT].map(|name| config.config.configured_integer(name).unwrap_or(0))
+    [PORT, TLS_PORT].map(|name| server.node.config.configured_integer(name).unwrap_or(0))
 }
 
 /// Whether only the names of its data files can clash. A server of a spec also keeps cachewright's own files in its

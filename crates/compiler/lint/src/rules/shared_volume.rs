@@ -28,10 +28,10 @@ fn check_server(cx: &Context<'_>, server: &HostedServer<'_>) -> Option<Diagnosti
         && is_unnumbered(dir.to_str())
         && is_unnumbered(config.text(DBFILENAME))
         && is_unnumbered(config.text(APPENDFILENAME))
-        && has_default(&config, APPENDDIRNAME);
+        && has_default(config, APPENDDIRNAME);
     // A subdirectory or another file name probably differs between the servers.
     let has_default_paths = dir == mount.path
-        && [DBFILENAME, APPENDFILENAME, APPENDDIRNAME].iter().all(|name| has_default(&config, name));
+        && [DBFILENAME, APPENDFILENAME, APPENDDIRNAME].iter().all(|name| has_default(config, name));
     let has_same_paths = are_identical_copies || has_default_paths;
     if !has_same_paths || !config.persists()? {
         return None;

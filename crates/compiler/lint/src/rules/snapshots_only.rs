@@ -28,7 +28,7 @@ fn check(cx: &Context<'_>, set: &ServerSet) {
 /// If a server only has infrequent snapshots, the span of `save`, or else of `appendonly` or the purpose.
 fn violation_span(server: &Server<'_>, purpose: Span) -> Option<Span> {
     let saves_too_rarely =
-        server.config.is_rdb_only() && describe_loss(&server.config.save_points()?).is_some();
+        server.config.is_rdb_only() && describe_loss(server.config.save_points()?).is_some();
     if !saves_too_rarely {
         return None;
     }
@@ -42,7 +42,7 @@ fn diagnostic(
     span: Span,
     nodes: &[Server<'_>],
 ) -> Option<Diagnostic> {
-    let lost = describe_loss(&nodes.first()?.config.save_points()?)?;
+    let lost = describe_loss(nodes.first()?.config.save_points()?)?;
     let title = format!("a crash of {} loses {lost}: it only saves snapshots", describe_nodes(nodes));
     let mut diagnostic = cx.finding(span, title)
         .help("write `appendonly = true` under `config`: you then lose about a second of writes if the machine crashes");
@@ -80,7 +80,7 @@ fn late_detection(set: &ServerSet, nodes: &[Server<'_>]) -> Option<String> {
         Topology::Sentinel { monitor, .. } => {
             let name = DOWN_AFTER_MILLISECONDS;
             let timeout = match monitor.settings.get(name) {
-                Some(setting) => setting.first_word()?.parse().ok()?,
+                Some(setting) => setting.number()?,
                 None => DEFAULT_DOWN_AFTER_MS,
             };
             (name, "Sentinel", timeout)

@@ -93,7 +93,7 @@ fn check_user(cx: &Context<'_>, set: &ServerSet, user: &User) -> Option<Diagnost
         );
     }
     let in_cluster =
-        set.in_cluster() || set.servers().any(|config| config.config.bool_equals(CLUSTER_ENABLED, true));
+        set.in_cluster() || set.servers().any(|server| server.config.bool_equals(CLUSTER_ENABLED, true));
     let topology = ClientNeed::for_topology(in_cluster, set.is_monitored());
     check_client_needs(cx, set, user, &[topology.as_slice(), &ClientNeed::EVERYWHERE].concat())
 }

@@ -55,13 +55,7 @@ pub fn running_endpoint(address: &Address, state: &NodeState) -> Endpoint {
     let address = network_address(address, state);
     let mut endpoint = Endpoint::at(kind, &address.host, vec![address.port]);
     if let NodeState::Server(server) = state {
-        endpoint.add_announced(|name| {
-            server
-                .config
-                .text(name)
-                .map(str::to_owned)
-                .or_else(|| server.config.number_as::<u16>(name).map(|port| port.to_string()))
-        });
+        endpoint.add_announced(&server.config);
         // Our address may lead through a tunnel, and only the server knows its own ports.
         let plain = server.observed.counters.integer("tcp_port").and_then(|port| u16::try_from(port).ok());
         let ports = [plain, server.config.number_as(TLS_PORT)];

@@ -124,19 +124,9 @@ impl Deployment {
         }
         // `false` sorts first: prefer a derived user, then `default`.
         let preference = |user: &&User| (user.derived_from.is_none(), user.name.value != DEFAULT_USER);
-        let user = admin
-            .or_else(|| self.users.iter().filter(|user| self.can_run_probes(user)).min_by_key(preference))?;
+        let user =
+            admin.or_else(|| self.users.iter().filter(|user| can_run_probes(user)).min_by_key(preference))?;
         Some((Some(&user.name.value), user.plain_password()))
-    }
-
-    /// Whether a script can log in as this user and run `INFO`.
-    fn can_run_probes(&self, user: &User) -> bool {
-        let permissions = user.permissions();
-        // Otherwise adding or removing backups would change the login of the probes.
-        user.derived_from != Some(Derivation::Backup)
-            && permissions.enabled
-            && permissions.allows("info", None)
-            && (permissions.nopass || user.plain_password().is_some())
     }
 
     /// The nodes of a cluster by shard, each primary before its replicas. Empty for other topologies.
@@ -181,15 +171,7 @@ impl Deployment {
             return self.users.iter().find(|user| user.derived_from == Some(Derivation::SentinelAuth));
         }
         // `false` sorts first, so the user named `admin` wins.
-        self.users.iter().filter(|user| self.is_admin(user)).min_by_key(|user| user.name.value != "admin")
-    }
-
-    fn is_admin(&self, user: &User) -> bool {
-        let Permissions { enabled, nopass, root, .. } = user.permissions();
-        let can_log_in = *enabled && (*nopass || user.plain_password().is_some());
-        can_log_in
-            && root.all_keys
-            && ADMIN_COMMANDS.iter().all(|(command, subcommand)| root.allows(command, *subcommand))
+        self.users.iter().filter(|user| is_admin(user)).min_by_key(|user| user.name.value != "admin")
     }
 }
 
@@ -200,4 +182,22 @@ pub struct ShardMember<'d> {
     pub shard: &'d Shard,
     pub role: PinRole,
     pub is_pinned: bool,
+}
+
+/// Whether a script can log in as this user and run `INFO`.
+fn can_run_probes(user: &User) -> bool {
+    let permissions = user.permissions();
+    // Otherwise adding or removing backups would change the login of the probes.
+    user.derived_from != Some(Derivation::Backup)
+        && permissions.enabled
+        && permissions.allows("info", None)
+        && (permissions.nopass || user.plain_password().is_some())
+}
+
+fn is_admin(user: &User) -> bool {
+    let Permissions { enabled, nopass, root, .. } = user.permissions();
+    let can_log_in = *enabled && (*nopass || user.plain_password().is_some());
+    can_log_in
+        && root.all_keys
+        && ADMIN_COMMANDS.iter().all(|(command, subcommand)| root.allows(command, *subcommand))
 }

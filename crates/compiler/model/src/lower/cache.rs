@@ -3,7 +3,9 @@
 
 use cachewright_diagnostic::{Diagnostics, Owner, Sources, Span, Spanned};
 use cachewright_servers::catalog::Target;
-use cachewright_servers::names::{APPENDFSYNC, APPENDONLY, CLUSTER_ENABLED, MAXMEMORY, REQUIREPASS, SAVE};
+use cachewright_servers::names::{
+    ACL_PUBSUB_DEFAULT, APPENDFSYNC, APPENDONLY, CLUSTER_ENABLED, MAXMEMORY, REQUIREPASS, SAVE,
+};
 use cachewright_servers::value::{SavePoint, SpecValue, Value};
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig};
@@ -16,6 +18,7 @@ use crate::placement::MAX_SHARDS;
 use crate::placement::slots::even_slots;
 use crate::server::NO_ADDRESS_SUFFIX;
 use crate::spec::{DeclaredModule, DeploymentSpec, HostSpec, Port, Replicas, TlsSpec, TopologyKind};
+use crate::users::AclDialect;
 use crate::{
     ConfigValue, Deployment, Derivation, Doubt, ExistingCache, Host, HostId, Model, Node, NodeId, NodeKind,
     Origin, ParameterFamily, Part, Persistence, Property, ServerConfig, ServerSet, Setting, SettingKey,
@@ -71,7 +74,7 @@ pub fn lower_cache(cache: &ExistingCache, sources: &Sources, diagnostics: &mut D
         is_watched: false,
         has_aof: super::derived::has_aof(&config.settings),
         target: &target,
-        dialect: super::set::acl_dialect(&target, &config.settings),
+        dialect: AclDialect::oldest(&target, config.settings.get(ACL_PUBSUB_DEFAULT)),
         requirepass: cache.password.as_ref(),
         deployment: name,
         sources,

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, quoted_list};
 use cachewright_servers::catalog::managed::ServiceVersion;
 use cachewright_servers::catalog::{Engine, VersionRange};
+use cachewright_servers::names::ACL_PUBSUB_DEFAULT;
 
 use super::config::{ConfigContext, ConfigLevel, ConfigScope, MergedConfig, merge_config};
 use super::context::{Lowering, profiles};
@@ -25,6 +26,7 @@ use super::tls::{needs_tls_table, tls};
 use super::{backup, certificate_login, derived, managed, modules, replica_of, sentinel_example, set};
 use crate::lower::users::{UserInputs, users};
 use crate::spec::{DeploymentSpec, HostEntry, Platform, Replicas, TopologyKind};
+use crate::users::AclDialect;
 use crate::{
     Deployment, Doubt, Doubts, Login, Monitor, Node, NodeKind, Part, ServerConfig, ServerSet, Settings, Tls,
     Topology,
@@ -95,7 +97,7 @@ fn deployment(
     target.build.modules = modules::features(spec);
 
     // A managed service makes its own backups.
-    let backup_table = if platform.is_managed() { None } else { spec.backup.as_ref() };
+    let backup_table = spec.backup.as_ref().filter(|_| !platform.is_managed());
     let backup = backup_table.and_then(|table| backup::backup(lowering, name, table));
 
     // Mistakes in settings are reported even if the nodes are unknown.
@@ -110,8 +112,7 @@ fn deployment(
     if let Some(config) = &spec.config {
         merge_config(&mut explicit, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
     }
-    let topology = spec.topology?;
-    let layout = layout?;
+    let (topology, layout) = spec.topology.zip(layout)?;
 
     let tls = tls(spec, topology, &target);
     let replication = spec.replication.as_ref().and_then(replication_login);
@@ -124,29 +125,28 @@ fn deployment(
     }
     let sentinel_auth = sentinel_set.and_then(|set| sentinel_login(lowering, set));
     let persistence = Written { spec, layers: &[&explicit] }.persistence();
-    let users = users(
-        &UserInputs {
-            declared_users: &spec.users,
-            keyspaces: &lowering.keyspaces,
-            replication: replication.as_ref(),
-            certificate_user: certificate_user.as_ref(),
-            sentinel_auth: sentinel_auth.as_ref(),
-            observer: observer.as_ref(),
-            backup: backup.as_ref(),
-            proxy: spec.proxy_login().as_ref(),
-            samples_keys: spec.observer.as_ref().and_then(|table| table.analyze).is_some_and(|on| on.value),
-            platform,
-            in_cluster: topology.value == TopologyKind::Cluster,
-            is_watched: topology.value == TopologyKind::Sentinel,
-            has_aof: has_aof(&explicit.settings) || persistence == Persistence::AppendOnlyFile,
-            target: &target,
-            dialect: set::acl_dialect(&target, &explicit.settings),
-            requirepass: explicit.requirepass().as_ref(),
-            deployment: name,
-            sources: lowering.sources,
-        },
-        lowering.diagnostics,
-    );
+    let (proxy, requirepass) = (spec.proxy_login(), explicit.requirepass());
+    let inputs = UserInputs {
+        declared_users: &spec.users,
+        keyspaces: &lowering.keyspaces,
+        replication: replication.as_ref(),
+        certificate_user: certificate_user.as_ref(),
+        sentinel_auth: sentinel_auth.as_ref(),
+        observer: observer.as_ref(),
+        backup: backup.as_ref(),
+        proxy: proxy.as_ref(),
+        samples_keys: spec.observer.as_ref().and_then(|table| table.analyze).is_some_and(|on| on.value),
+        platform,
+        in_cluster: topology.value == TopologyKind::Cluster,
+        is_watched: topology.value == TopologyKind::Sentinel,
+        has_aof: has_aof(&explicit.settings) || persistence == Persistence::AppendOnlyFile,
+        target: &target,
+        dialect: AclDialect::oldest(&target, explicit.settings.get(ACL_PUBSUB_DEFAULT)),
+        requirepass: requirepass.as_ref(),
+        deployment: name,
+        sources: lowering.sources,
+    };
+    let users = users(&inputs, lowering.diagnostics);
 
     let node_context = NodeContext {
         spec,
@@ -165,12 +165,9 @@ fn deployment(
     let nodes =
         layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut doubts)).collect();
     let mut unknown_parts = lowering.unreadable_parts(name, spec);
-    if spec.replication.is_some() && replication.is_none() && certificate_user.is_none() {
-        unknown_parts.insert(Part::Replication);
-    }
-    if spec.tls.is_some() && tls.is_none() {
-        unknown_parts.insert(Part::Tls);
-    }
+    let lacks_login = spec.replication.is_some() && replication.is_none() && certificate_user.is_none();
+    unknown_parts.extend(lacks_login.then_some(Part::Replication));
+    unknown_parts.extend((spec.tls.is_some() && tls.is_none()).then_some(Part::Tls));
     if lowering.settings_unreadable(name, spec) {
         doubts.add_about_all(Doubt::Invalid);
     }
@@ -195,13 +192,23 @@ fn deployment(
         ..Deployment::new(servers, spec.clone())
     };
     set::complete(&mut deployment, shared.settings, doubts);
-    if let Some((service, version)) = platform.service().zip(offered) {
-        let family = lowering.facts.family(service, &version.family);
-        let parameters = managed::declared_parameters(&deployment, lowering.diagnostics);
-        managed::lower(&mut deployment, family, version, &parameters, lowering.diagnostics);
-        lowering.diagnostics.extend(managed::missing_node_type(&deployment));
+    if let Some(version) = offered {
+        lower_on_service(lowering, &mut deployment, version);
     }
     Some(deployment)
+}
+
+/// Translates the settings of a deployment into the parameters of its managed service.
+fn lower_on_service(
+    lowering: &mut Lowering<'_>,
+    deployment: &mut Deployment,
+    version: &'static ServiceVersion,
+) {
+    let Some(service) = deployment.platform.service() else { return };
+    let family = lowering.facts.family(service, &version.family);
+    let parameters = managed::declared_parameters(deployment, lowering.diagnostics);
+    managed::lower(deployment, family, version, &parameters, lowering.diagnostics);
+    lowering.diagnostics.extend(managed::missing_node_type(deployment));
 }
 
 /// The written and the derived settings that all nodes of a deployment have.

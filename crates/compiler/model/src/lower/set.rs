@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_servers::catalog::Target;
 use cachewright_servers::names::{ACL_PUBSUB_DEFAULT, ACLFILE, REQUIREPASS, USER};
 
 use super::nodes::BareNode;
@@ -17,12 +16,6 @@ pub(super) fn new_node(bare: &BareNode, base: &ServerConfig, mut own: Settings) 
     Node { id: bare.id.clone(), host: bare.host, span: bare.span, port: bare.port, config, runtime: None }
 }
 
-/// How the oldest target version reads ACL rules, with these settings.
-pub(super) fn acl_dialect(target: &Target, settings: &Settings) -> AclDialect {
-    let channels = settings.get(ACL_PUBSUB_DEFAULT).and_then(|setting| setting.value.known());
-    AclDialect::new(target.catalog, target.versions.first, channels)
-}
-
 /// Gives each node the shared settings, the doubts and the users of its deployment.
 pub(super) fn complete(deployment: &mut Deployment, shared: Settings, mut doubts: Doubts) {
     if deployment.spec_partially_parsed {
@@ -32,7 +25,7 @@ pub(super) fn complete(deployment: &mut Deployment, shared: Settings, mut doubts
     set.share_settings(shared);
     set.change_doubts(|known| *known = doubts);
 
-    let dialect = acl_dialect(&set.target, &set.shared_settings);
+    let dialect = AclDialect::oldest(&set.target, set.shared_settings.get(ACL_PUBSUB_DEFAULT));
     let mut common_users = None;
     for index in 0..set.nodes.len() {
         let server = set.server(&set.nodes[index]);

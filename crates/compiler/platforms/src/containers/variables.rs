@@ -30,9 +30,9 @@ pub(super) fn emit(renderer: &mut Renderer<'_>, node: &AnyNode<'_>) {
         ("tls_options", list(tls_options(node))),
     ];
     if deployment.is_sentinel() {
-        variables.extend(sentinel_variables(model, deployment, &config));
+        variables.extend(sentinel_variables(model, deployment, config));
     } else {
-        variables.extend(server_variables(model, deployment, node.node, &config));
+        variables.extend(server_variables(model, deployment, node.node, config));
     }
 
     let name = comment_text(&node.name());

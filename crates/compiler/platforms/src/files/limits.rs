@@ -54,7 +54,7 @@ fn missing_admin(deployment: &Deployment) -> Option<Diagnostic> {
     }
     let (what, command, subcommand) =
         if deployment.in_cluster() { ("cluster", "cluster", Some("meet")) } else { ("set", REPLICAOF, None) };
-    let mut users = deployment.users.iter().map(|user| user.permissions());
+    let mut users = deployment.users.iter().map(cachewright_model::User::permissions);
     if deployment.users.is_empty() || users.any(|user| user.enabled && user.root.allows(command, subcommand))
     {
         return None;

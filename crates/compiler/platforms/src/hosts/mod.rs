@@ -59,7 +59,7 @@ impl Backend for Hosts {
         let sysctl = sysctl::SysctlFiles::new(renderer.model);
         for node in &nodes(deployments) {
             match node.directives() {
-                Some(config) => unit::add(renderer, node, &config),
+                Some(config) => unit::add(renderer, node, config),
                 None => memcached::add(renderer, node.deployment, node.node),
             }
             sysctl.add(renderer, &node.group_dir(), node.id(), node.host());

@@ -81,7 +81,7 @@ impl<'m> SysctlFiles<'m> {
                 machine.require_backlog(backlog(node.node), name);
                 continue;
             };
-            machine.require_backlog(number_setting(&server, TCP_BACKLOG).unwrap_or_default(), name);
+            machine.require_backlog(number_setting(server, TCP_BACKLOG).unwrap_or_default(), name);
             // Sentinels have no data, so they never fork.
             if node.deployment.is_server() {
                 machine.require_overcommit(name);

@@ -161,7 +161,7 @@ fn exec_word(setting: &str, word: &str) -> Result<String, RenderErrorKind> {
 }
 
 /// The name of the setting whose path cannot be written in the syntax of a unit.
-fn unrepresentable_path<'m>(config: &'m ServerConfig) -> &'m str {
+fn unrepresentable_path(config: &ServerConfig) -> &str {
     let is_unrepresentable = |name: &&str| {
         config.text(name).is_some_and(|text| text.starts_with('/') && write_path_list(&[text]).is_err())
     };

@@ -99,7 +99,8 @@ fn database(deployment: &Deployment, managed: &Managed) -> (Value, Value) {
     }
     // The fields so far are in both bodies. Each of the others goes into only one.
     let mut update = create.clone();
-    update["enableDefaultUser"] = deployment.user(DEFAULT_USER).is_none_or(|user| user.can_log_in()).into();
+    update["enableDefaultUser"] =
+        deployment.user(DEFAULT_USER).is_none_or(cachewright_model::User::can_log_in).into();
     create["redisVersion"] = managed.version.version.to_string().into();
     let modules = requested_modules(deployment, managed);
     // An Essentials database has all modules, and refuses a list of them.

@@ -103,7 +103,7 @@ pub(super) fn replica_logs_in(
     }
     // A replica only sends `masteruser` together with a password.
     let named_user = secret.password().and(config.text(MASTERUSER));
-    let name = named_user.as_deref().unwrap_or(DEFAULT_USER);
+    let name = named_user.unwrap_or(DEFAULT_USER);
     let refusal = |problem: String| {
         let help = "give all servers of the set the same users, `masteruser` and `masterauth`";
         Err(Obstacle::new(set.index_of(replica), ObstacleKind::PeerLogin, problem, help).certain())

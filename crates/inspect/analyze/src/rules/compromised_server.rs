@@ -22,7 +22,7 @@ fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     let dir = config.text(DIR)?;
     let dir = Path::new(&dir);
     let name = config.text(DBFILENAME)?;
-    if !is_suspicious(dir, &name) {
+    if !is_suspicious(dir, name) {
         return None;
     }
     let path = dir.join(name);

@@ -210,7 +210,7 @@ fn memcached_settings(config: &ServerConfig) -> Result<NeededSettings, LiveImpor
 
 /// Whether some addresses of a memcached use `port`, and others have their own, as a plain port beside TLS does.
 fn has_second_port(config: &ServerConfig) -> bool {
-    let lists = config.value(LISTEN).map_or_default(|list| list.to_args()).join(&b',');
+    let lists = config.value(LISTEN).map_or_default(cachewright_servers::value::Value::to_args).join(&b',');
     let list = String::from_utf8_lossy(&lists);
     let addresses = ListenAddress::from_list(&list);
     let (with_port, without_port): (Vec<_>, Vec<_>) = addresses.partition(|address| address.port.is_some());

@@ -29,7 +29,7 @@ impl ExistingServer {
             add_sentinel_addresses(&mut endpoint, config);
             return endpoint;
         }
-        endpoint.add_announced(|name| words(config, name).into_iter().next());
+        endpoint.add_announced(config);
         if let Some(entry) = config.entry(&SettingKey::setting(&config.target, REPLICAOF))
             && let [host, port] = entry_words(entry).as_slice()
         {
@@ -67,7 +67,8 @@ impl ExistingServer {
         let default = if config.kind == NodeKind::Sentinel { 26379 } else { 6379 };
         let mut ports = Vec::new();
         for (name, default) in [(PORT, default), (TLS_PORT, 0)] {
-            let port = words(config, name).first().map_or(Some(default), |port| port.parse::<u16>().ok())?;
+            let port =
+                config.setting(name).map_or(Some(default), |port| u16::try_from(port.number()?).ok())?;
             if port != 0 {
                 ports.push(port);
             }

@@ -95,8 +95,8 @@ pub(super) fn keep_snapshot(
         KEEP_SNAPSHOT_SCRIPT,
         "sh",
         &dir,
-        &data_dir,
-        &setting(DBFILENAME)?,
+        data_dir,
+        setting(DBFILENAME)?,
         original,
         &cluster_file,
     ];

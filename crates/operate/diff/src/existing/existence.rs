@@ -12,6 +12,8 @@ use super::data::limit_data_risks;
 use super::side::Side;
 use crate::NodeDiff;
 
+pub(crate) const REPLICAS: Subject = Subject::Runtime("replicas");
+
 /// The change of the number of copies that a workload or service has.
 pub(super) fn replicas_change(old: &Side<'_>, new: &Side<'_>) -> Option<Change> {
     if old.copies == new.copies {
@@ -22,7 +24,7 @@ pub(super) fn replicas_change(old: &Side<'_>, new: &Side<'_>) -> Option<Change> 
     let span = new.sources().resolve(replicas.map_or(new.server.declaration.span, |replicas| replicas.span));
     let is_lowered = new.copies < old.copies;
     let effect = if is_lowered { "servers stop" } else { "servers start" };
-    let change = Change::new(Subject::Runtime("replicas"), ChangeClass::Changed, after, before);
+    let change = Change::new(REPLICAS, ChangeClass::Changed, after, before);
     let mut change = change.action(Action::ByService(effect.to_owned())).with_span(Some(span));
     change.hazard = is_lowered.then(|| stop_hazard(&old.node, new.copies > 0));
     limit_data_risks(&mut change, old.keeps_data());
@@ -70,11 +72,11 @@ pub(super) fn adapt_removals<'m>(
 
         let mut servers = added.iter().filter(|other| other.node.deployment.is_server()).peekable();
         let is_left_behind = servers.peek().is_some() && !servers.any(|other| other.may_load_data_of(&side));
-        if is_left_behind
-            && node.deployment.is_server()
-            && !has_successors
+        // An anonymous volume comes with the image, and says nothing about what the data is worth.
+        let has_data = node.deployment.is_server()
             && side.saves_to_volume() == Some(true)
-        {
+            && !side.has_anonymous_volume();
+        if is_left_behind && has_data && !has_successors {
             removal.hazard = removal.hazard.take().map(|hazard| Harm::LeftBehindData.hazard().and(hazard));
         }
         let (_, login) = side.addresses_and_login();

@@ -18,6 +18,7 @@ use cachewright_scan::existing::{Fleet, FleetMember};
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{REPLICAOF, SLAVEOF};
 
+pub(crate) use self::existence::REPLICAS;
 use self::existence::{adapt_removals, replicas_change};
 pub(crate) use self::pairing::paired_names;
 use self::pairing::{drop_copies, may_hide, pair_nodes};

@@ -17,6 +17,10 @@ pub(crate) fn paired_names(old: &Fleet, new: &Fleet) -> [Vec<String>; 2] {
     for (old_node, node) in pair_nodes(old, new).matched {
         renamed.insert(old.member(&old_node).server.path(), new.member(&node).server.path());
     }
+    // A finding that the only server had under another name is no news.
+    if let ([before], [after]) = (&old.stack.servers[..], &new.stack.servers[..]) {
+        renamed.insert(before.path(), after.path());
+    }
     let old_names =
         old.stack.servers.iter().map(|server| renamed.get(server.path()).copied().unwrap_or(server.path()));
     let new_names = new.stack.servers.iter().map(ExistingServer::path);

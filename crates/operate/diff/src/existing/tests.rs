@@ -92,34 +92,34 @@ fn edits_of_a_compose_file() {
         ("  copy:", "  copy:\n    profiles: [debug]"),
     ];
     insta::assert_snapshot!(describe_edits("compose.yaml", COMPOSE, &edits), @"
-        a:/data, b:/backup => b:/data, a:/backup
-          main/main: volumes, data-loss
-        --replicaof main 6379 => --hz 10
-          copy/copy: replicaof
-        replicas: 2 => replicas: 3
-          pages/pages-2: server
-        replicas: 2 => replicas: 0
-          pages/pages-0: server, removal
-          pages/pages-1: server, removal
-        1.6.38 => 1.6.38-alpine
-          pages/pages-0: image, unchecked
-          pages/pages-0: data
-          pages/pages-1: image, unchecked
-          pages/pages-1: data
-        kv:1 => kv:2
-          custom/custom: image, unchecked
-        --appendonly yes => sh -c 'exec redis-server --appendonly yes'
-          main/main: command
-          copy: =>   copy:
-            environment: [TZ=UTC]
-          main/copy: environment, unchecked
-          copy: =>   spare:
-          main/copy: server, removal
-          main/spare: server
-          copy: =>   copy:
-            profiles: [debug]
-          main/copy: profiles, unchecked
-        ");
+    a:/data, b:/backup => b:/data, a:/backup
+      main/main: volumes, data-loss
+    --replicaof main 6379 => --hz 10
+      copy/copy: replicaof
+    replicas: 2 => replicas: 3
+      pages/pages-0: replicas
+      pages/pages-1: replicas
+    replicas: 2 => replicas: 0
+      pages/pages: replicas, removal
+    1.6.38 => 1.6.38-alpine
+      pages/pages-0: image, unchecked
+      pages/pages-0: data
+      pages/pages-1: image, unchecked
+      pages/pages-1: data
+    kv:1 => kv:2
+      custom/custom: image, unchecked
+    --appendonly yes => sh -c 'exec redis-server --appendonly yes'
+      main/main: command
+      copy: =>   copy:
+        environment: [TZ=UTC]
+      main/copy: environment, unchecked
+      copy: =>   spare:
+      main/copy: server, removal
+      main/spare: server
+      copy: =>   copy:
+        profiles: [debug]
+      main/copy: profiles, unchecked
+    ");
 }
 
 #[test]
@@ -151,11 +151,12 @@ fn edits_of_manifests() {
     let edits =
         [("name: cache", "name: store"), ("name: front", "name: back"), ("replicas: 1", "replicas: 2")];
     insta::assert_snapshot!(describe_edits("pods.yaml", PODS, &edits), @"
-        name: cache => name: store
-          store: replacement
-        name: front => name: back
-          cache/cache: host name or address, lockout
-        replicas: 1 => replicas: 2
-          cache/cache-1: server
-        ");
+    name: cache => name: store
+      cache/cache: server, removal
+      store/store: server
+    name: front => name: back
+      cache/cache: host name or address, lockout
+    replicas: 1 => replicas: 2
+      cache/cache-0: replicas
+    ");
 }

@@ -17,6 +17,7 @@ use cachewright_plan::{Operation, Step};
 use super::{
     ChangeGroup, DiffReport, EnvironmentReport, describe_access, finding_messages, first_of, sections,
 };
+use crate::existing::REPLICAS;
 use crate::repository::Obstacle;
 use crate::{FindingState, NewServers, NodeDiff, keys};
 
@@ -520,7 +521,7 @@ fn server_cell(report: &DiffReport<'_>, name: &str, group: &ChangeGroup<'_>) -> 
     };
     let cell = first_of(&subjects.iter().map(|subject| code(subject)).collect::<Vec<_>>(), MAX_NAMES);
     // After a change of `replicas`, the copies that are compared stand for all.
-    let is_scaled = group.changes.iter().any(|change| change.subject == Subject::Runtime("replicas"));
+    let is_scaled = group.changes.iter().any(|change| change.subject == REPLICAS);
     if group.nodes.is_empty() || group.nodes.len() == all_nodes || is_scaled {
         cell
     } else {

@@ -293,14 +293,17 @@ fn finding_messages(diff: &Diff<'_>) -> Vec<(String, FindingMessage)> {
 }
 
 fn kinds_of_work(summary: DiffSummary) -> String {
-    let other_changes =
-        summary.changed_otherwise + summary.files_only + summary.changed_deployments + summary.other_edits;
+    let other_changes = summary.changed_otherwise.saturating_sub(summary.scaled)
+        + summary.files_only
+        + summary.changed_deployments
+        + summary.other_edits;
     let parts = [
         (summary.errors, "errors to fix first"),
         (summary.replaced, "replacement"),
         (summary.needs_migration, "data migration"),
         (summary.restarted, "restart"),
         (summary.changed_at_runtime, "live changes"),
+        (summary.scaled, "another number of replicas"),
         (summary.added, "new servers"),
         (summary.removed, "removed servers"),
         (other_changes, "other changes"),
@@ -318,6 +321,7 @@ fn counted_work(summary: DiffSummary) -> String {
         partly_compared,
         changed_at_runtime: live,
         changed_otherwise,
+        scaled: _,
         files_only: files,
         is_rolling,
         restarted,

@@ -611,7 +611,7 @@ impl<'m> ObservedNode<'m> {
         }
 
         if let Some(old) = self.listeners()
-            && let Some(new) = successor.directives().and_then(|config| Listeners::from_config(&config))
+            && let Some(new) = successor.directives().and_then(Listeners::from_config)
             && (old.tls_replication != new.tls_replication || old.tls_cluster != new.tls_cluster)
         {
             work.kinds.push(ChangeKind::Tls);
@@ -765,7 +765,7 @@ fn needs_no_password(model: &Model, node: &AnyNode<'_>) -> bool {
 /// changes.
 fn sentinel_port_risks(old: Option<Listeners>, node: &AnyNode<'_>) -> Vec<Warning> {
     let Some(old) = old else { return Vec::new() };
-    let Some(new) = node.directives().and_then(|config| Listeners::from_config(&config)) else {
+    let Some(new) = node.directives().and_then(Listeners::from_config) else {
         return Vec::new();
     };
     let mut risks = Vec::new();

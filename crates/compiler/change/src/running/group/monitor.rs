@@ -37,7 +37,7 @@ pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], report
                 model,
                 sentinel_set: set,
                 sentinel,
-                endpoint: Endpoint::from_node(model.host(node.host()), &node),
+                endpoint: Endpoint::from_node(model.host(node.host()), node),
                 deployment,
                 initial_primary,
                 monitor,

@@ -14,7 +14,7 @@ use crate::{Assumed, Listeners, NodeKind, ServerConfig, is_wildcard};
 pub struct Entrances {
     /// Whether every user of its host can connect, without a certificate.
     pub admits_local_users: bool,
-    /// Whether it listens on 127.0.0.1, and on ::1.
+    /// Whether it listens on 127.0.0.1, and on `::1`.
     pub on_loopback: [bool; 2],
     /// Whether it has a port on an address that other hosts can reach.
     pub listens_for_other_hosts: bool,

@@ -91,7 +91,7 @@ pub fn powers(permissions: &Permissions, is_monitored: bool) -> BTreeSet<Power> 
 
 /// Whether the clients of a sentinel have a [`Power`] there, because no user can look up servers without one.
 pub fn clients_control_sentinel(set: &ServerSet) -> bool {
-    !set.users.iter().map(|user| user.permissions()).any(|permissions| {
+    !set.users.iter().map(crate::server::users::user::User::permissions).any(|permissions| {
         permissions.enabled
             && permissions.allows("sentinel", Some("get-master-addr-by-name"))
             && powers(permissions, true).is_empty()

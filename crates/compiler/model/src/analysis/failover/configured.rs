@@ -144,11 +144,11 @@ impl Evidence for Failure<'_> {
 }
 
 /// A numeric setting, or 0 or 1 for a boolean one.
-fn number(config: Server<'_>, name: &str) -> Result<u64, Doubt> {
-    config
+fn number(server: Server<'_>, name: &str) -> Result<u64, Doubt> {
+    server
         .config
         .number_as(name)
-        .or_else(|| config.config.boolean(name).map(u64::from))
+        .or_else(|| server.config.boolean(name).map(u64::from))
         .ok_or_else(|| unseen(name))
 }
 

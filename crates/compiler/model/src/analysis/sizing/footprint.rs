@@ -395,22 +395,15 @@ impl<'m> Estimator<'m> {
     /// The limit for a node's data in bytes, 0 for none, and where it is set. A replica ignores its own `maxmemory`
     /// and stores whatever its primary sends.
     fn dataset_limit(&self, shard: &[&'m Node], node: &'m Node) -> Option<(u64, Option<Span>)> {
-        let configured = self.maxmemory(node)?;
+        let configured = maxmemory(node)?;
         if shard.len() == 1 || node.config.boolean(REPLICA_IGNORE_MAXMEMORY) != Some(true) {
             return Some(configured);
         }
 
         // After a failover, any of these can be its primary, so the largest limit counts. 0 is no limit at all.
         let primaries = shard.iter().filter(|other| can_be_primary(self.deployment, other));
-        let limits: Vec<_> =
-            primaries.filter_map(|primary| self.maxmemory(primary)).chain([configured]).collect();
+        let limits: Vec<_> = primaries.filter_map(|primary| maxmemory(primary)).chain([configured]).collect();
         limits.into_iter().max_by_key(|(bytes, _)| if *bytes == 0 { u64::MAX } else { *bytes })
-    }
-
-    /// A node's own `maxmemory` in bytes, and where it is set.
-    fn maxmemory(&self, node: &'m Node) -> Option<(u64, Option<Span>)> {
-        let config = &node.config;
-        Some((config.bytes(MAXMEMORY)?, config.span(MAXMEMORY)))
     }
 
     /// Adds the memory of a server in any role.
@@ -442,7 +435,7 @@ impl<'m> Estimator<'m> {
             footprint.add(
                 owner,
                 MemoryUse::SyncBuffer,
-                configured.or_else(|| self.replica_output_hard_limit(node)).unwrap_or(0),
+                configured.or_else(|| replica_output_hard_limit(node)).unwrap_or(0),
                 None,
             );
         }
@@ -468,7 +461,7 @@ impl<'m> Estimator<'m> {
         if !self.forks_to_persist(node) && !uses_swapdb {
             self.add_copy_on_write(footprint, dataset_bytes);
         }
-        let Some(hard) = self.replica_output_hard_limit(node) else { return };
+        let Some(hard) = replica_output_hard_limit(node) else { return };
         let Some(backlog) = node.config.bytes(REPL_BACKLOG_SIZE) else { return };
         // At worst, replicas lag until their output buffer reaches its hard limit.
         let buffers = match (hard, self.has_shared_replication_buffer()) {
@@ -500,10 +493,6 @@ impl<'m> Estimator<'m> {
             || config.bool_equals(APPENDONLY, true)
             || self.deployment.backup.is_some()
     }
-
-    fn replica_output_hard_limit(&self, node: &'m Node) -> Option<u64> {
-        Some(node.config.output_limits()?.replica?.hard)
-    }
 }
 
 /// Whether snapshots use a separate connection, while replicas buffer new writes themselves.
@@ -527,6 +516,16 @@ fn copy_on_write_bytes(written: u64, dataset_bytes: u64) -> u64 {
     let bytes =
         (dirtied * u128::from(dataset_bytes)).checked_div(dirtied + u128::from(dataset_bytes)).unwrap_or(0);
     u64::try_from(bytes).unwrap_or(u64::MAX)
+}
+
+/// A node's own `maxmemory` in bytes, and where it is set.
+fn maxmemory(node: &Node) -> Option<(u64, Option<Span>)> {
+    let config = &node.config;
+    Some((config.bytes(MAXMEMORY)?, config.span(MAXMEMORY)))
+}
+
+fn replica_output_hard_limit(node: &Node) -> Option<u64> {
+    Some(node.config.output_limits()?.replica?.hard)
 }
 
 #[cfg(test)]

@@ -15,8 +15,8 @@ use cachewright_diagnostic::{Diagnostic, Owner, Span, Spanned, builtin};
 use cachewright_servers::catalog::sentinel::{SentinelScope, behaviour, directive};
 use cachewright_servers::catalog::{Engine, Target};
 use cachewright_servers::names::{
-    ACLFILE, ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, AUTH_PASS, AUTH_USER, REPLICA_ANNOUNCE_IP, REQUIREPASS,
-    RESOLVE_HOSTNAMES, SENTINEL_PASS, SENTINEL_USER, USER,
+    ACL_PUBSUB_DEFAULT, ACLFILE, ANNOUNCE_HOSTNAMES, ANNOUNCE_IP, AUTH_PASS, AUTH_USER, REPLICA_ANNOUNCE_IP,
+    REQUIREPASS, RESOLVE_HOSTNAMES, SENTINEL_PASS, SENTINEL_USER, USER,
 };
 use cachewright_servers::value::Value;
 
@@ -30,7 +30,7 @@ use super::{derived, sentinel_setting, set};
 use crate::lower::users::sentinel_users;
 use crate::peers::is_host;
 use crate::spec::{ConfigTable, SentinelsSpec};
-use crate::users::DEFAULT_USER;
+use crate::users::{AclDialect, DEFAULT_USER};
 use crate::{
     ConfigValue, Deployment, Derivation, Doubt, Doubts, Host, Login, Node, NodeKind, Origin, Part,
     ServerConfig, ServerSet, Setting, Settings, Tls, Topology, sentinels_dir,
@@ -110,18 +110,8 @@ fn lower_sentinel_set(
     let observer = spec.observer.as_ref().and_then(observer);
     let auth = spec.auth.as_ref().and_then(login);
     let admin = auth.as_ref().filter(|auth| is_own_login(auth, spec, &explicit, &target));
-    if let Some(Login { user: Some(user), password }) = admin {
-        let source = Derivation::SentinelAuth;
-        global.settings.set(derived::setting_from_text(
-            SENTINEL_USER,
-            user.value.clone(),
-            source,
-            user.span,
-            sentinel_context,
-        ));
-        let secret = ConfigValue::from_reference(password.value.clone());
-        let origin = Origin::Derived(source, password.span);
-        global.settings.set(Setting::new(&sentinel_context.key(SENTINEL_PASS), &target, secret, origin));
+    if let Some(admin) = admin {
+        add_peer_login(&mut global, admin, sentinel_context);
     }
     let valid_observer =
         observer.as_ref().filter(|observer| check_observer(lowering, observer, spec, &explicit, context));
@@ -132,7 +122,7 @@ fn lower_sentinel_set(
         valid_observer,
         &proxies,
         &target,
-        set::acl_dialect(&target, &explicit.settings),
+        AclDialect::oldest(&target, explicit.settings.get(ACL_PUBSUB_DEFAULT)),
         requirepass.as_ref(),
         lowering.diagnostics,
     );
@@ -203,6 +193,22 @@ fn lower_tls(spec: &SentinelsSpec, name: &str, deployments: &[Deployment]) -> Op
         plain_bus_span: None,
         span: tls.span,
     })
+}
+
+/// Makes the sentinels log in to each other as their own admin.
+fn add_peer_login(global: &mut MergedConfig, admin: &Login, context: ConfigContext<'_>) {
+    let Login { user: Some(user), password } = admin else { return };
+    let source = Derivation::SentinelAuth;
+    global.settings.set(derived::setting_from_text(
+        SENTINEL_USER,
+        user.value.clone(),
+        source,
+        user.span,
+        context,
+    ));
+    let secret = ConfigValue::from_reference(password.value.clone());
+    let origin = Origin::Derived(source, password.span);
+    global.settings.set(Setting::new(&context.key(SENTINEL_PASS), context.target, secret, origin));
 }
 
 /// Valkey if the sentinel set monitors only Valkey deployments, otherwise Redis.

@@ -295,8 +295,7 @@ impl ServerConfig {
 
     /// How the oldest version of its range reads ACL rules.
     pub fn oldest_acl_dialect(&self) -> AclDialect {
-        let channels = self.settings.get(ACL_PUBSUB_DEFAULT).and_then(|setting| setting.value.known());
-        AclDialect::new(self.target.catalog, self.target.versions.first, channels)
+        AclDialect::oldest(&self.target, self.settings.get(ACL_PUBSUB_DEFAULT))
     }
 
     /// Its ACL file. A server opens that after it has changed to `dir`, so a relative path starts there.

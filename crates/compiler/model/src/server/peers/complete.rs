@@ -197,7 +197,8 @@ impl Peers {
     fn is_alone(&self, set: &ReplicaSet, index: usize, may_be_replica: impl Fn(&Peer) -> bool) -> bool {
         let peer = &self.all[index];
         // Sentinels make replicas of a workload's other pods at run time, and a cluster assigns them.
-        let may_get_replicas = (peer.endpoint.copies > 1 && self.all.iter().any(|other| other.is_sentinel()))
+        let may_get_replicas = (peer.endpoint.copies > 1
+            && self.all.iter().any(super::peer::Peer::is_sentinel))
             || !peer.config().bool_equals(CLUSTER_ENABLED, false);
         let is_declared_container =
             peer.runtime().is_some_and(|runtime| runtime.is_container() && runtime.has_known_mounts());

@@ -20,7 +20,7 @@ use cachewright_servers::names::{
 
 use super::{Address, is_host, same_host};
 use crate::runtime::{NetworkMode, PortScope, PublishedPort, Runtime, ServiceAddress};
-use crate::{Host, NodeKind, Server, is_loopback, is_wildcard};
+use crate::{Host, NodeKind, Server, ServerConfig, is_loopback, is_wildcard};
 
 /// How containers reach the machine that runs them: the value in `extra_hosts`, the names of Docker and Podman, and the
 /// address of Docker's default bridge.
@@ -185,26 +185,23 @@ impl Endpoint {
     /// A node of a spec. It has no primary here, because the spec only names the initial one.
     pub fn from_node(host: &Host, node: &Server<'_>) -> Self {
         let mut endpoint = Endpoint::at(node.kind(), &host.address, node.ports());
-        endpoint.add_announced(|name| {
-            let setting = match node.kind() {
-                // Sentinels call them `announce-ip` and `announce-port`.
-                NodeKind::Sentinel => node.config.sentinel_directive(name.strip_prefix("replica-")?),
-                NodeKind::Server | NodeKind::Memcached => node.setting(name),
-            };
-            setting?.value.words().into_iter().next()
-        });
+        endpoint.add_announced(node.config);
         let bind = node.setting(BIND).into_iter().flat_map(|bind| bind.value.words());
         // A leading dash marks an address as optional.
         endpoint.bind = bind.map(|address| address.trim_start_matches('-').to_owned()).collect();
         endpoint
     }
 
-    /// Adds the addresses that it announces. `setting` gives the value of a setting by name.
-    pub fn add_announced(&mut self, setting: impl Fn(&str) -> Option<String>) {
-        let hosts = ANNOUNCED_HOSTS.into_iter().filter_map(&setting);
-        self.announced_hosts.extend(hosts.filter(|host| !host.is_empty()));
-        let ports = ANNOUNCED_PORTS.into_iter().filter_map(|name| setting(name)?.parse::<u16>().ok());
-        self.announced_ports.extend(ports.filter(|port| *port != 0));
+    /// Adds the addresses that it announces.
+    pub fn add_announced(&mut self, config: &ServerConfig) {
+        let setting = |name: &str| match config.kind {
+            // Sentinels call them `announce-ip` and `announce-port`.
+            NodeKind::Sentinel => config.sentinel_directive(name.strip_prefix("replica-")?),
+            NodeKind::Server | NodeKind::Memcached => config.setting(name),
+        };
+        self.announced_hosts
+            .extend(ANNOUNCED_HOSTS.into_iter().filter_map(|name| Some(setting(name)?.text()?.to_owned())));
+        self.announced_ports.extend(ANNOUNCED_PORTS.into_iter().filter_map(|name| setting(name)?.port()));
     }
 
     /// Whether it listens on this port, or announces it.

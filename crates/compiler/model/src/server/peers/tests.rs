@@ -65,7 +65,8 @@ fn a_circle_of_replicas_is_one_set() {
 fn an_address_of_a_running_server_depends_on_who_reports_it() {
     let at = |host, port| Endpoint::at(NodeKind::Server, host, vec![port]);
     let mut behind_nat = at("10.0.0.2", 7000);
-    behind_nat.add_announced(|name| Some(if name.ends_with("ip") { "nat" } else { "6379" }.to_owned()));
+    behind_nat.announced_hosts.push("nat".to_owned());
+    behind_nat.announced_ports.push(6379);
     let resolver = Resolver::new(vec![
         at("10.0.0.1", 6379),
         behind_nat,

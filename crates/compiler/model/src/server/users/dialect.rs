@@ -6,6 +6,7 @@ use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::Value;
 
 use super::permissions::split_command;
+use crate::Setting;
 
 /// The engine, version and channel default of the server that reads ACL rules. The same rules can grant other
 /// permissions on another server: commands move between categories, and 7.0 stopped giving new users all channels.
@@ -41,6 +42,11 @@ impl AclDialect {
         }
         rules.push(AclRule::AllCommands);
         rules
+    }
+
+    /// How the oldest version of a target reads ACL rules, with these settings.
+    pub(crate) fn oldest(target: &Target, channels: Option<&Setting>) -> Self {
+        Self::new(target.catalog, target.versions.first, channels.and_then(|setting| setting.value.known()))
     }
 
     /// Whether both have the same commands in the same categories.

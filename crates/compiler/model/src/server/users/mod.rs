@@ -9,7 +9,7 @@ mod difference;
 mod list;
 mod permissions;
 pub(crate) mod problem;
-mod user;
+pub(crate) mod user;
 pub(crate) mod validate;
 
 pub use self::dialect::AclDialect;

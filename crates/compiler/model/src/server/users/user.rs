@@ -142,7 +142,7 @@ impl User {
                     passwords.retain(|password| password.hash != removed);
                 }
                 AclRule::RemoveHash(hash) => {
-                    passwords.retain(|password| password.hash.as_ref() != Some(hash))
+                    passwords.retain(|password| password.hash.as_ref() != Some(hash));
                 }
                 other => {
                     if matches!(other, AclRule::ResetPass | AclRule::Reset | AclRule::NoPass) {

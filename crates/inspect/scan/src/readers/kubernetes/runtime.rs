@@ -5,7 +5,7 @@
 
 use cachewright_diagnostic::{MappedText, Provenance, Spanned};
 use cachewright_model::Fingerprints;
-use cachewright_model::runtime::{Limits, Probe, ProbeAction, ProbeKind, Runtime, Workload};
+use cachewright_model::runtime::{Limits, Probe, ProbeAction, ProbeKind, Runtime};
 
 use super::network::container_port;
 use super::pod::Pod;
@@ -85,7 +85,9 @@ impl Pod<'_> {
         let workload = self.workload.spec();
         add_only(keys, workload, &Runtime::FIXED_KEYS);
         // Before `apps/v1`, the selector could be left out, and was then made of the labels of the pods.
-        if workload["selector"].is_null() && self.kind != Workload::Pod {
+        let is_beta =
+            self.workload.yaml["apiVersion"].as_str().is_some_and(|version| version.contains("beta"));
+        if is_beta && workload["selector"].is_null() {
             let labels = &workload["template"]["metadata"]["labels"];
             add_fields(keys, &under("selector", &under("matchLabels", labels)), &[]);
         }

@@ -223,7 +223,7 @@ pub(super) fn move_atomically(fleet: &Fleet<'_>, slot_move: &mut SlotMove<'_>) -
     // Valkey's source logs in to the target as a replica would. A source that is leaving the spec may use a
     // user that the target no longer has.
     let user = config.and_then(|config| config.text(MASTERUSER)).filter(|user| !user.is_empty());
-    let user = user.as_deref().unwrap_or(DEFAULT_USER);
+    let user = user.unwrap_or(DEFAULT_USER);
     let target_config = fleet.observed(&group.name, to).and_then(|target| target.config());
     if protocol == Protocol::Valkey && target_config.is_none_or(|config| config.users.get(user).is_none()) {
         return Ok(());
