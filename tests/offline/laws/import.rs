@@ -46,6 +46,9 @@ const SHARED_FACTS: [Fact; 9] = [
     Fact::Version,
 ];
 
+const ANNOUNCED: &str =
+    "files do not show their hosts, so `import` takes the announced address for that, and reports a clash";
+
 fn rules(compiled: &Compiled) -> BTreeSet<&'static Rule> {
     compiled.diagnostics.iter().map(|finding| finding.rule).collect()
 }
@@ -185,6 +188,16 @@ fn the_laws_hold_for_examples_and_cases() {
         },
         Exception { input: "cases/bind-loopback-in-container/compose.yaml", why: ON_HOST },
         Exception {
+            input: "cases/password-advice-goes-in-a-circle/compose.yaml",
+            why: "a spec has no values of passwords that could differ, and no ignore comment",
+        },
+        Exception {
+            input: "cases/replicas-announce-the-primary/compose.yaml",
+            why: "a spec announces its own addresses; notes say so",
+        },
+        Exception { input: "cases/replicas-announce-the-primary/hosts/h2/redis.conf", why: ANNOUNCED },
+        Exception { input: "cases/replicas-announce-the-primary/hosts/h3/redis.conf", why: ANNOUNCED },
+        Exception {
             input: "cases/chart-primary-restarts-empty/compose.yaml",
             why: "it moves to hosts, where start.sh protects the replicas, but other machines can connect",
         },
@@ -229,7 +242,9 @@ fn a_mistake_between_files_is_the_same_rule_in_their_import() {
 #[ignore = "is slow: run scripts/test"]
 fn the_laws_hold_for_the_files_of_a_case_together() {
     let inputs = cases_with_several_files();
-    assert_partial_law(50, &inputs, &[], |input| {
+    let exceptions =
+        ["cases/sentinels-announce-one-address"].map(|input| Exception { input, why: ANNOUNCED });
+    assert_partial_law(50, &inputs, &exceptions, |input| {
         let files = tree(&input.path).into_keys().filter(|path| is_loose_file(path));
         let paths: Vec<_> = files.map(|path| input.path.join(path)).collect();
         violations(&read_stack(&paths, AccessPolicy::Repository { allowed: &[] }).ok()?)

@@ -7,14 +7,14 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_diagnostic::{Diagnostic, Fact, Facts, Level, Rule, Span};
+use cachewright_diagnostic::{Diagnostic, Fact, Level, Rule, Span};
 use cachewright_model::access::{Authentication, authentication, default_user, refuses_other_hosts};
 use cachewright_model::failover::{ObstacleKind, ObstacleRule};
 use cachewright_model::links::{Link, LinkEnd, LinkKind, PeerCredentials, Route};
 use cachewright_model::peers::Peer;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Fleet, Origin, Topology};
-use cachewright_servers::names::{MASTERAUTH, PROTECTED_MODE, REQUIREPASS};
+use cachewright_servers::names::{BIND, MASTERAUTH, PROTECTED_MODE, REQUIREPASS};
 
 use crate::access::has_invalid_auth_settings;
 use crate::{Context, checks, rule};
@@ -125,7 +125,10 @@ fn refusal(fleet: &Fleet<'_>, link: &Link<'_>) -> Option<Refusal> {
     // Someone else's image may be built with another default.
     let has_custom_image =
         server.runtime().is_some_and(|runtime| runtime.is_container() && runtime.image.known.is_none());
-    let has_known_default = server.knowledge.known.includes(Facts::of(&[Fact::ProtectedMode, Fact::Version]));
+    // The version only matters if there is a `bind` line, which turns protected mode off before 7.0.
+    let known = server.knowledge.known;
+    let has_known_default =
+        known.has(Fact::ProtectedMode) && (known.has(Fact::Version) || link.server.config.is_unset(BIND));
     (has_known_default && !has_custom_image).then_some(Refusal::ByDefault)
 }
 

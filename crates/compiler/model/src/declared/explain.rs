@@ -6,8 +6,8 @@ use cachewright_servers::catalog::sentinel::{SentinelFacts, SentinelScope};
 use cachewright_servers::catalog::{Engine, VersionRange, memcached, sentinel};
 use cachewright_servers::names::{AUTH_PASS, AUTH_USER, MONITOR, REPLICAOF};
 
-use crate::lower::last_known_version;
 use crate::peers::Address;
+use crate::server::last_known_version;
 use crate::spec::SecretRef;
 use crate::{AnyNode, Deployment, Model, Monitor, Node, NodeKind, Server, Setting};
 

@@ -54,7 +54,7 @@ use self::facts::LearnedCatalogs;
 pub use self::managed::{node_type, service_version};
 use self::profiles::ProfileCache;
 use self::references::{ReferenceKind, References};
-pub(super) use self::resolve::{last_known_version, unverified_name};
+pub(super) use self::resolve::unverified_name;
 use self::unreadable::has_unreadable_references;
 pub use self::users::{RequiredPermissions, RuleContext, keep_valid, replication_rules, sentinel_rules};
 use crate::spec::{Layers, Spec};

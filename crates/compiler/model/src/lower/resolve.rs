@@ -14,6 +14,7 @@ use cachewright_servers::value::{UnknownDirectiveOutcome, unknown_directive_outc
 
 use super::config::{ConfigContext, ConfigScope};
 use super::{directive, memcached_option, sentinel_setting};
+use crate::server::last_known_version;
 
 /// A catalog entry, with its facts in the newest target version.
 #[derive(Debug, Clone)]
@@ -123,14 +124,6 @@ pub(super) fn check_old_name<F>(facts: &Revision<F>, name: &Spanned<String>) -> 
             .help(format!("write `{}`", facts.name))
             .fix(name.span, facts.name),
     )
-}
-
-/// The newest version of the target with known facts.
-pub(crate) fn last_known_version(target: &Target) -> Version {
-    let minor = catalog::minor(target, target.versions.first);
-    minor.map_or(target.versions.last, |minor| {
-        minor.last_known.min(target.versions.last).max(target.versions.first)
-    })
 }
 
 /// The error for a setting that was added after the target version, or removed before it.

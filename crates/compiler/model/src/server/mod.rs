@@ -27,7 +27,7 @@ pub use self::config::{
     PropertyDifference, ServerConfig, Setting, SettingDifference, SettingKey, Settings, UnknownValue,
     compare, compare_modules, hidden_directives, is_reported, words_as_values,
 };
-pub(crate) use self::config::{Fallback, PAGE_BYTES};
+pub(crate) use self::config::{Fallback, PAGE_BYTES, last_known_version};
 pub use self::fleet::Fleet;
 pub(crate) use self::host::NO_ADDRESS_SUFFIX;
 pub use self::host::{Host, HostId};

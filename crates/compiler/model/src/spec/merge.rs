@@ -123,6 +123,10 @@ fn merge_entry(name: &str, base_entry: RawEntry, overlay: RawEntry, secrets: &mu
     let RawEntry { key_span: base_key_span, value: mut base_value, mut overridden_spans } = base_entry;
     match (&mut base_value.value, overlay.value.value) {
         (RawValue::Table(base), RawValue::Table(table)) if !changes_secret_source(base, &table) => {
+            // If the overlay sets all that the table had, as with `password.env`, the base has no part in the value.
+            if base.entries.keys().all(|key| table.entries.contains_key(key)) {
+                base_value.span = overlay.value.span;
+            }
             merge_into(base, table, secrets);
             RawEntry { key_span: overlay.key_span, value: base_value, overridden_spans }
         }

@@ -133,8 +133,11 @@ pub fn misdirections<'m>(members: &[(&Endpoint, &'m ServerConfig)]) -> Vec<Misdi
         let is_own_host = host.is_none() || is_on(endpoint, &address.host);
         let setting = if is_own_host { port.or(*host) } else { host.or(*port) }?;
         // Each machine has its own loopback address.
+        // And one at which we reach a running server may be a tunnel.
+        let is_tunnel = host.is_none() && address.is_loopback() && setting.origin == Origin::Reported;
         let is_comparable = |other: &usize| {
             *other != index
+                && !is_tunnel
                 && (!address.is_loopback()
                     || members[*other].0.has_address(&address.host)
                     || endpoint.may_share_loopback_with(members[*other].0))

@@ -2,7 +2,9 @@
 
 use cachewright_servers::catalog::memcached::{self, MemcachedOption, StatFormat};
 use cachewright_servers::catalog::sentinel::{self, SentinelDirective};
-use cachewright_servers::catalog::{self, Directive, Engine, Target, VersionRange, secret_setting_names};
+use cachewright_servers::catalog::{
+    self, Directive, Engine, Target, Version, VersionRange, secret_setting_names,
+};
 use cachewright_servers::value::{Defaults, Value, option_value, sentinel_value};
 
 use super::ConfigValue;
@@ -160,4 +162,12 @@ impl Definition {
             Definition::NotInCatalog => true,
         }
     }
+}
+
+/// The newest version of the target with known facts.
+pub(crate) fn last_known_version(target: &Target) -> Version {
+    let minor = catalog::minor(target, target.versions.first);
+    minor.map_or(target.versions.last, |minor| {
+        minor.last_known.min(target.versions.last).max(target.versions.first)
+    })
 }

@@ -30,6 +30,7 @@ pub use self::compare::{Differences, PropertyDifference, SettingDifference, comp
 pub(crate) use self::defaults::PAGE_BYTES;
 pub use self::doubts::{Doubt, Doubts};
 pub use self::key::SettingKey;
+pub(crate) use self::key::last_known_version;
 pub use self::modules::{Module, ModuleDifference, compare_modules};
 pub use self::reported::{hidden_directives, is_reported};
 pub use self::setting::{Setting, words_as_values};
