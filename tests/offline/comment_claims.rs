@@ -554,3 +554,44 @@ fn ports_addresses_and_passwords_are_judged_together() {
         assert_eq!(found, risk, "{comment}");
     }
 }
+
+#[test]
+fn each_concern_names_only_the_file_that_it_is_from() {
+    let service = |name| {
+        format!(
+            "  {name}: {{image: 'redis:7.2.4', command: redis-server /r.conf, volumes: ['./{name}.conf:/r.conf']}}\n"
+        )
+    };
+    let compose = format!("services:\n{}{}", service("a"), service("b"));
+    let files = [("compose.yaml", &*compose), ("a.conf", "maxmemory 2gb\n"), ("b.conf", "maxmemory 2gb\n")];
+    let comment = comment_for(&files, "sed -i s/2gb/1gb/ a.conf b.conf");
+    assert!(comment.contains("**eviction** in `a` of `a.conf`, `b` of `b.conf`:"), "{comment}");
+
+    // The same edit in two projects is one row.
+    let comment = comment_for(
+        &[("a/compose.yaml", COMPOSE), ("b/compose.yaml", COMPOSE)],
+        "sed -i s/512m/1g/ */compose.yaml",
+    );
+    assert!(comment.contains("| `a/compose.yaml:5` and 1 more |"), "{comment}");
+}
+
+#[test]
+fn an_append_only_file_makes_up_for_snapshots() {
+    let old = "bind 127.0.0.1\nappendonly yes\nsave 60 1\n";
+    let comment = comment_between("redis.conf", old, &old.replace("60 1", "\"\""));
+    assert!(comment.contains("`save`") && !comment.contains("data-loss"), "{comment}");
+}
+
+#[test]
+fn a_line_that_older_versions_refuse_is_named_even_at_its_default() {
+    let old = "port 6379\nbind 127.0.0.1\n";
+    let line = "set-max-listpack-entries 128\n";
+    let comment = comment_between("redis.conf", old, &format!("{old}{line}"));
+    assert!(
+        comment.contains("if it runs a version before Redis 7.2: the server does not start"),
+        "{comment}"
+    );
+    // This file already needs 7.2.
+    let old = format!("{old}set-max-listpack-value 64\n");
+    assert!(!comment_between("redis.conf", &old, &format!("{old}{line}")).contains("does not start"));
+}

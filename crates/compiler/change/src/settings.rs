@@ -194,6 +194,23 @@ impl SettingComparison<'_> {
             [(_, Some(_)), (since, None)] => {
                 format!("if it runs a version before {engine} {}.{}", since.major, since.minor)
             }
+            // Later versions start, and may have a hazard of their own.
+            [(_, Some(first)), (since, _), ..] if *first == Harm::UnknownSetting.hazard() => {
+                let refusal = Hazard {
+                    warning: format!(
+                        "if it runs a version before {engine} {}.{}: {}",
+                        since.major, since.minor, first.warning
+                    ),
+                    ..first.clone()
+                };
+                return Some(
+                    spans[1..]
+                        .iter()
+                        .filter_map(|(_, hazard)| hazard.clone())
+                        .take(1)
+                        .fold(refusal, Hazard::and),
+                );
+            }
             _ => format!("on some versions of {engine}"),
         };
         spans.retain(|(_, hazard)| hazard.is_some());
@@ -203,11 +220,20 @@ impl SettingComparison<'_> {
 
     /// The hazard of a change from one value to another.
     fn hazard(&self, [old, new]: [&ConfigValue; 2]) -> Option<Hazard> {
-        if old == new && self.difference.candidates != [Candidates::One, Candidates::One] {
-            return None;
+        if self.difference.candidates != [Candidates::One, Candidates::One] {
+            if old == new {
+                return None;
+            }
+            if *old == ConfigValue::Unsupported {
+                return Some(Harm::UnknownSetting.hazard());
+            }
         }
         let key = &self.difference.key;
-        let is_ruled_out = |risk| rules_out([self.old, self.new], key.name(), risk);
+        // A running server may still be writing its first append-only file, so `apply` asks in any case.
+        let has_aof =
+            !self.is_running() && [self.old, self.new].iter().all(|side| side.bool_equals(APPENDONLY, true));
+        let is_ruled_out =
+            |risk| (key.name() == SAVE && has_aof) || rules_out([self.old, self.new], key.name(), risk);
         let hazards =
             [possible_hazard(self.new.kind, key, [old, new], &is_ruled_out), self.later_hazard(old, new)];
         hazards.into_iter().flatten().reduce(Hazard::and)

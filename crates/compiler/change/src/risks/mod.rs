@@ -48,6 +48,7 @@ pub enum Harm {
     UnknownValue,
     UnknownVersion,
     UnknownData,
+    UnknownSetting,
     OtherNamespace,
     OtherFacts,
     OtherTemplate,
@@ -150,7 +151,7 @@ impl Harm {
             | Self::OtherTemplate => Some(Risk::Unchecked),
             Self::NoPassword | Self::WiderReach | Self::PlaintextLinks => Some(Risk::Exposure),
             Self::UndeclaredServer => Some(Risk::Removal),
-            Self::LessMemory => Some(Risk::Downtime),
+            Self::LessMemory | Self::UnknownSetting => Some(Risk::Downtime),
             Self::Unmonitored
             | Self::ClosedPlainPort
             | Self::SentinelsNameTlsPort
@@ -204,6 +205,7 @@ impl Harm {
         match self {
             Self::NotAssessed => "not assessed: cachewright does not know the effects of this change",
             Self::UnknownValue => "not assessed: the old or new value could not be read",
+            Self::UnknownSetting => "the server does not start, because it does not know the setting",
             Self::UnknownData => {
                 "not assessed: if the server keeps data, this change can lose it, or make it unreadable for the old version"
             }

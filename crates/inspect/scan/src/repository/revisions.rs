@@ -265,8 +265,10 @@ impl Environment {
                     _ => "".as_ref(),
                 };
                 let servers = stack.servers.iter().filter_map(|server| {
-                    let identity =
-                        server.platform_identity().map_or_default(|identity| format!("{identity:?}"));
+                    // A file that moves to another namespace is still compared, and its servers are then told apart.
+                    let identity = server
+                        .platform_identity()
+                        .map_or_default(|identity| format!("{:?}", identity.without_namespace()));
                     Some(format!("{}/{} {identity}", project.display(), server.path().file_name()?.display()))
                 });
                 servers.chain(caches).collect()

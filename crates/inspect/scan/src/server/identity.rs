@@ -21,6 +21,12 @@ enum Kind {
 }
 
 impl PlatformIdentity<'_> {
+    /// The same in any namespace.
+    #[must_use]
+    pub fn without_namespace(self) -> Self {
+        PlatformIdentity { namespace: None, ..self }
+    }
+
     /// Whether no stated field differs.
     pub fn may_equal(self, other: Self) -> bool {
         self.platform == other.platform

@@ -74,6 +74,16 @@ pub(super) fn adapt_to_versions(
         Subject::User(_) => !has_other_target || matches!(change.action, Some(Action::Commands(_))),
         _ => true,
     });
+    if before.is_none() || after.is_none() {
+        let is_bundled = |change: &&mut Change| {
+            matches!(change.subject, Subject::Module(_))
+                && !old.loads_own_modules()
+                && !new.loads_own_modules()
+        };
+        for change in changes.iter_mut().filter(is_bundled) {
+            change.note = Some("only if its image is of a version that comes with this module".to_owned());
+        }
+    }
     let is_same_image = old.image().zip(new.image()).is_some_and(|(old, new)| has_same_digest(old, new));
     if live != wanted && !is_same_image && !old.server.is_fork() && !new.server.is_fork() {
         let change =

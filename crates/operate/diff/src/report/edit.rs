@@ -26,13 +26,13 @@ impl EditedLines {
         EditedLines(lines)
     }
 
-    /// `FILE:LINE` of the first edited line in a span of the new side.
-    pub(super) fn place(&self, sources: &Sources, span: Span) -> Option<String> {
+    /// The file and number of the first edited line in a span of the new side.
+    pub(super) fn place(&self, sources: &Sources, span: Span) -> Option<(String, usize)> {
         let span = sources.resolve(span);
         let position = sources.locate(span);
         let last = position.start.line + sources.slice(span).trim_end().matches('\n').count();
         let line = self.0.get(position.file)?.range(position.start.line..=last).next()?;
-        Some(format!("{}:{line}", position.file))
+        Some((position.file.to_owned(), *line))
     }
 }
 

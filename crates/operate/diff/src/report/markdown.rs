@@ -6,20 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use cachewright_change::report::human::node_names;
-use cachewright_change::{Action, Change, ComparedValue, Risk, Subject, wording};
+use cachewright_change::{Action, Change, Risk, Subject};
 use cachewright_diagnostic::escape::markdown::{code, html_text, text};
 use cachewright_diagnostic::output::messages::Message;
 use cachewright_diagnostic::{Level, Tag};
 use cachewright_plan::report::describe;
 use cachewright_plan::{Operation, Step};
 
+use super::markdown_table::{Edits, Row, is_not_assessed, rows, rows_by_environments, table};
 use super::{
     ChangeGroup, DiffReport, EnvironmentReport, describe_access, finding_messages, first_of, sections,
 };
-use crate::existing::REPLICAS;
 use crate::repository::Obstacle;
-use crate::{FindingState, NewServers, NodeDiff, keys};
+use crate::{FindingState, NewServers, NodeDiff};
 
 /// GitHub refuses a comment of more than 65,536 characters. This leaves room for a workflow's own lines.
 const MAX_BYTES: usize = 60_000;
@@ -27,9 +26,7 @@ const MAX_BYTES: usize = 60_000;
 const MAX_UNFOLDED_BYTES: usize = 1500;
 const TOO_LONG: &str = "\nThe rest is too long for a comment. Run `cachewright diff` to see it.\n";
 /// How many environments, settings or users a line names.
-const MAX_NAMES: usize = 8;
-/// How many keys the row for other edits names.
-const MAX_KEYS: usize = 20;
+pub(super) const MAX_NAMES: usize = 8;
 /// How many lines say why one environment is only partly compared.
 const MAX_REASONS: usize = 3;
 /// How many files the line "Not compared" names.
@@ -119,7 +116,7 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
         if let [EnvironmentReport { changes: Some(report), .. }] = sharing[..] {
             details += &cachewright_plan::report::markdown(&report.steps);
         }
-        let title = title(environments, &indexes);
+        let title = title(environments, &indexes, &rows);
         let open = if out.len() + details.len() <= MAX_UNFOLDED_BYTES { " open" } else { "" };
         let section = format!("\n<details{open}><summary>{title}</summary>\n{details}\n</details>\n");
         if out.len() + section.len() > MAX_BYTES {
@@ -130,35 +127,9 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
     out
 }
 
-/// Each row once, by the indexes of the environments that have it. So an edit of a shared layer is in one table.
-fn rows_by_environments(environments: &[EnvironmentReport<'_>]) -> BTreeMap<Vec<usize>, Vec<Row>> {
-    let mut in_order = Vec::new();
-    let mut owners: BTreeMap<Row, Vec<usize>> = BTreeMap::new();
-    let mut tables: BTreeMap<Vec<usize>, Vec<Row>> = BTreeMap::new();
-    for (index, environment) in environments.iter().enumerate() {
-        let Some(report) = &environment.changes else { continue };
-        let rows = rows(report);
-        // New servers have steps, but no rows.
-        if rows.is_empty() && !report.steps.is_empty() {
-            tables.insert(vec![index], Vec::new());
-        }
-        for row in rows {
-            owners.entry(row.clone()).or_default().push(index);
-            in_order.push(row);
-        }
-    }
-    for row in in_order {
-        if let Some(mut indexes) = owners.remove(&row) {
-            indexes.dedup();
-            tables.entry(indexes).or_default().push(row);
-        }
-    }
-    tables
-}
-
 /// The title of a table that these environments share. Markdown is not rendered inside `<summary>`, and `<code>` keeps
 /// GitHub from turning `@name` into a mention.
-fn title(environments: &[EnvironmentReport<'_>], sharing: &[usize]) -> String {
+fn title(environments: &[EnvironmentReport<'_>], sharing: &[usize], rows: &[(Row, Edits)]) -> String {
     let code = |name: &str| format!("<code>{}</code>", html_text(name));
     // Other files do not say enough about how their servers are replaced.
     let has_downtime =
@@ -176,36 +147,51 @@ fn title(environments: &[EnvironmentReport<'_>], sharing: &[usize]) -> String {
             plain.push(index);
         }
     }
-    titles.extend(files_of(environments, &plain, code));
+    let files: BTreeSet<&String> = rows.iter().flat_map(|(_, edits)| edits).map(|(file, _)| file).collect();
+    let edits: Vec<_> = plain
+        .into_iter()
+        .map(|index| {
+            let own = environments[index].edited_files.iter().filter(|file| files.contains(file));
+            (index, own.cloned().collect())
+        })
+        .collect();
+    titles.extend(files_of(environments, &edits, code));
     first_of(&titles, MAX_FILES)
 }
 
-/// Where something holds that holds for the environments at `indexes`: their edited files, or else their names. An
-/// environment is only named besides its files if the same edit has another effect on another one. `code` marks up a name.
+/// The index of an environment, with the edited files that a statement is from. If there are none, it may be from any.
+type Source = (usize, Vec<String>);
+
+/// Where a statement is from: edited files, or else the names of environments. An environment is only named besides its
+/// files if the same edit has another effect on another one. `code` marks up a name.
 fn files_of(
     environments: &[EnvironmentReport<'_>],
-    indexes: &[usize],
+    sources: &[Source],
     code: impl Fn(&str) -> String,
 ) -> Vec<String> {
     let mut names = Vec::new();
     let mut by_edit: BTreeMap<&[String], Vec<&str>> = BTreeMap::new();
-    for environment in indexes.iter().map(|index| &environments[*index]) {
+    for (index, files) in sources {
+        let environment = &environments[*index];
         match &environment.edited_files[..] {
             [] => names.push(code(&environment.name)),
-            files => by_edit.entry(files).or_default().push(&environment.name),
+            all => {
+                by_edit.entry(if files.is_empty() { all } else { files }).or_default().push(&environment.name)
+            }
         }
     }
     for (files, mut affected) in by_edit {
         affected.dedup();
         let list = |names: Vec<&str>| first_of(&names.into_iter().map(&code).collect::<Vec<_>>(), MAX_NAMES);
         let mut name = list(files.iter().map(String::as_str).collect());
-        let is_for_all =
-            environments.iter().filter(|other| other.edited_files == files).count() == affected.len();
-        if !is_for_all && affected != files {
+        let has_files =
+            |other: &&EnvironmentReport<'_>| files.iter().all(|file| other.edited_files.contains(file));
+        if environments.iter().filter(has_files).count() > affected.len() && affected != files {
             let _ = write!(name, " (as used by {})", list(affected));
         }
         names.push(name);
     }
+    names.dedup();
     names
 }
 
@@ -258,15 +244,21 @@ fn new_secrets_lines(report: &DiffReport<'_>) -> Vec<String> {
 
 /// One Markdown line for each concern, by kind. A concern that several environments share is listed once.
 fn concern_lines(environments: &[EnvironmentReport<'_>]) -> BTreeMap<ConcernKind, Vec<String>> {
-    // For each concern, the deployments that have it, each with the indexes of its environments. The deployment is
+    // For each concern, the deployments that have it, each with where it is from. The deployment is
     // `None` if the concern is about a whole environment.
-    let mut places: BTreeMap<Concern, BTreeMap<Option<String>, Vec<usize>>> = BTreeMap::new();
+    let mut places: BTreeMap<Concern, BTreeMap<Option<String>, Vec<Source>>> = BTreeMap::new();
     for (index, environment) in environments.iter().enumerate() {
-        for (deployment, concern) in environment.changes.iter().flat_map(concerns) {
-            places.entry(concern).or_default().entry(Some(deployment)).or_default().push(index);
+        for ((deployment, concern), mut files) in environment.changes.iter().flat_map(concerns) {
+            files.retain(|file| environment.edited_files.contains(file));
+            places
+                .entry(concern)
+                .or_default()
+                .entry(Some(deployment))
+                .or_default()
+                .push((index, Vec::from_iter(files)));
         }
         if let Some(concern) = obstacle(environment) {
-            places.entry(concern).or_default().entry(None).or_default().push(index);
+            places.entry(concern).or_default().entry(None).or_default().push((index, Vec::new()));
         }
     }
 
@@ -274,7 +266,7 @@ fn concern_lines(environments: &[EnvironmentReport<'_>]) -> BTreeMap<ConcernKind
     for (Concern { kind, reason }, deployments) in places {
         let places: Vec<String> = deployments
             .iter()
-            .map(|(deployment, indexes)| place(deployment.as_deref(), &files_of(environments, indexes, code)))
+            .map(|(deployment, sources)| place(deployment.as_deref(), &files_of(environments, sources, code)))
             .collect();
         let line = format!("- {} in {}: {reason}\n", kind.label(), first_of(&places, MAX_NAMES));
         lines.entry(kind).or_default().push(line);
@@ -356,41 +348,49 @@ fn change_warnings(change: &Change, is_spec: bool) -> Vec<(ConcernKind, String)>
     warnings
 }
 
-/// The concerns of one environment, each with the name of its deployment. They come from its changes, the findings of
+/// The concerns of one environment, each with the name of its deployment, and the edited files that it is known to be
+/// from. They come from its changes, the findings of
 /// `check`, and the steps of `apply`.
-fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
-    let mut all = BTreeSet::new();
-    let mut add = |deployment: &str, kind: ConcernKind, reason: &str| {
-        all.insert((deployment.to_owned(), Concern { kind, reason: text(reason) }));
+fn concerns(report: &DiffReport<'_>) -> BTreeMap<(String, Concern), BTreeSet<String>> {
+    let mut all: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();
+    let mut add = |deployment: &str, kind: ConcernKind, reason: &str, files: &[String]| {
+        all.entry((deployment.to_owned(), Concern { kind, reason: text(reason) }))
+            .or_default()
+            .extend(files.iter().cloned());
     };
     // The risks that each deployment already has a line for.
     let mut listed_risks = BTreeSet::new();
 
     for (deployment, section) in sections(report) {
         // Subjects that have the same warning share a line.
-        let mut subjects_by_warning: BTreeMap<(String, ConcernKind, String), BTreeSet<String>> =
-            BTreeMap::new();
+        let mut subjects_by_warning: BTreeMap<_, (BTreeSet<String>, Vec<String>)> = BTreeMap::new();
         for group in &section.groups {
             for server in report.subjects(&deployment, group) {
                 for change in &group.changes {
                     for (kind, warning) in change_warnings(change, report.is_spec) {
                         // The workload already names a server that is no longer declared.
                         if change.subject == Subject::Server && !report.is_spec && !group.nodes.is_empty() {
-                            add(&server, kind, &format!("no longer declared: {warning}"));
+                            add(&server, kind, &format!("no longer declared: {warning}"), &[]);
                         } else {
-                            let subjects =
+                            let (subjects, files) =
                                 subjects_by_warning.entry((server.clone(), kind, warning)).or_default();
                             subjects.extend(subject_names(group, change));
+                            files.extend(report.edit_of(change).map(|(file, _)| file));
                         }
                     }
                 }
             }
         }
-        for ((server, kind, warning), subjects) in subjects_by_warning {
+        for ((server, kind, warning), (subjects, files)) in subjects_by_warning {
             if let ConcernKind::Risks(_, risks) = &kind {
                 listed_risks.extend(risks.iter().map(|risk| (deployment.clone(), *risk)));
             }
-            add(&server, kind, &format!("{}: {warning}", first_of(&Vec::from_iter(subjects), MAX_NAMES)));
+            add(
+                &server,
+                kind,
+                &format!("{}: {warning}", first_of(&Vec::from_iter(subjects), MAX_NAMES)),
+                &files,
+            );
         }
         for finding in &section.messages {
             let Message { rule, level, fields, .. } = &finding.message;
@@ -401,7 +401,12 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
                 Level::Warning => ConcernKind::Finding(finding.label()),
                 _ => continue,
             };
-            add(&deployment, kind, &format!("{} [{}]", fields.message, rule.name));
+            add(
+                &deployment,
+                kind,
+                &format!("{} [{}]", fields.message, rule.name),
+                std::slice::from_ref(&fields.file),
+            );
         }
     }
 
@@ -412,11 +417,11 @@ fn concerns(report: &DiffReport<'_>) -> BTreeSet<(String, Concern)> {
                 continue;
             }
             if listed_risks.insert((step.group.clone(), warning.risk)) {
-                add(&step.group, ConcernKind::from_risks(&[warning.risk]), &warning.reason);
+                add(&step.group, ConcernKind::from_risks(&[warning.risk]), &warning.reason, &[]);
             }
         }
         if matches!(step.operation, Operation::Manual(_)) {
-            add(&step.group, ConcernKind::Manual, &describe(step));
+            add(&step.group, ConcernKind::Manual, &describe(step), &[]);
         }
     }
     all
@@ -441,137 +446,15 @@ fn list(
     environments: &[EnvironmentReport<'_>],
     lines: impl Fn(&DiffReport<'_>) -> Vec<String>,
 ) -> String {
-    let mut names: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+    let mut names: BTreeMap<String, Vec<Source>> = BTreeMap::new();
     for (index, environment) in environments.iter().enumerate() {
         for line in environment.changes.iter().flat_map(&lines) {
-            names.entry(line).or_default().push(index);
+            names.entry(line).or_default().push((index, Vec::new()));
         }
     }
     let mut out = if names.is_empty() { String::new() } else { format!("\n**{title}**\n\n") };
-    for (line, indexes) in names {
-        let _ = writeln!(out, "- {}: {line}", first_of(&files_of(environments, &indexes, code), MAX_NAMES));
-    }
-    out
-}
-
-fn is_not_assessed(change: &Change) -> bool {
-    change.risk() == Some(Risk::Unchecked)
-}
-
-/// A row of the table of changes. The cells are Markdown.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Row {
-    server: String,
-    change: String,
-    cost: String,
-    /// The edited file and line. Empty if the edit only removes lines, or if the input is a spec.
-    edit: String,
-}
-
-/// The changes of an environment, without those that the top of the comment has: new servers, and what is not compared.
-fn rows(report: &DiffReport<'_>) -> Vec<Row> {
-    let mut rows: Vec<Row> = Vec::new();
-    let mut other_keys = Vec::new();
-    for (name, section) in sections(report) {
-        let has_only_files = section
-            .groups
-            .iter()
-            .flat_map(|group| &group.changes)
-            .all(|change| change.subject == Subject::Files);
-        for group in section.groups {
-            let server = server_cell(report, &name, &group);
-            for change in group.changes {
-                let is_new_server = change.subject == Subject::Server && change.live == ComparedValue::Absent;
-                // The list of changed files only matters if nothing else explains it.
-                let is_explained = change.subject == Subject::Files && !has_only_files;
-                if is_new_server || is_explained || !change.class.is_compared() {
-                    continue;
-                }
-                if !report.is_spec && keys::is_only_named(change) {
-                    // An edit that Kubernetes refuses is at the top.
-                    if !matches!(change.action, Some(Action::Manual(_))) {
-                        other_keys.push((server.clone(), change));
-                    }
-                    continue;
-                }
-                let mut cell = format!("{} {}", code(&change.subject.to_string()), values(change));
-                if let Some(note) = &change.note {
-                    let _ = write!(cell, " ({})", text(note));
-                }
-                let place = change.span.and_then(|span| report.edited_lines.place(report.sources, span));
-                rows.push(Row {
-                    server: server.clone(),
-                    change: cell,
-                    cost: cost(change),
-                    edit: place.map_or_default(|place| code(&place)),
-                });
-            }
-        }
-    }
-    rows.extend(other_keys_row(&other_keys));
-    rows
-}
-
-/// What a group of changes of the deployment `name` applies to. Its nodes are named if the others stay as they are.
-fn server_cell(report: &DiffReport<'_>, name: &str, group: &ChangeGroup<'_>) -> String {
-    let subjects = report.subjects(name, group);
-    let all_nodes = match report.diff.workloads.get(name) {
-        Some(workloads) => workloads.values().filter(|workload| subjects.contains(workload)).count(),
-        None => group.nodes.first().map_or(0, |node| node.deployment.nodes.len()),
-    };
-    let cell = first_of(&subjects.iter().map(|subject| code(subject)).collect::<Vec<_>>(), MAX_NAMES);
-    // After a change of `replicas`, the copies that are compared stand for all.
-    let is_scaled = group.changes.iter().any(|change| change.subject == REPLICAS);
-    if group.nodes.is_empty() || group.nodes.len() == all_nodes || is_scaled {
-        cell
-    } else {
-        format!("{cell} ({})", text(&node_names(&group.nodes)))
-    }
-}
-
-/// One row for the keys that are only named, each with the cell of its server. Git shows their values.
-fn other_keys_row(edits: &[(String, &Change)]) -> Option<Row> {
-    // The row has the cost of the first edit that restarts a server, and the servers with that cost.
-    let (_, costliest) = edits.iter().find(|(_, change)| change.needs_restart()).or(edits.first())?;
-    let affected = edits.iter().filter(|(_, change)| change.needs_restart() == costliest.needs_restart());
-    let servers: BTreeSet<String> = affected.map(|(server, _)| server.clone()).collect();
-    let names: BTreeSet<String> = edits.iter().map(|(_, change)| code(&change.subject.to_string())).collect();
-    Some(Row {
-        server: first_of(&Vec::from_iter(servers), MAX_NAMES),
-        change: format!("other edits: {}", first_of(&Vec::from_iter(names), MAX_KEYS)),
-        cost: cost(costliest),
-        edit: String::new(),
-    })
-}
-
-fn values(change: &Change) -> String {
-    match wording::values(change) {
-        pair @ wording::Values::Pair { .. } => code(&pair.to_string()),
-        wording::Values::Summary(summary) => text(&summary),
-    }
-}
-
-/// The cost as in the terminal. But "check first" refers to a warning at the top, and there may be none for a change that
-/// is not assessed.
-fn cost(change: &Change) -> String {
-    if !is_not_assessed(change) {
-        return text(&wording::cost(change));
-    }
-    let cost = wording::cost(&Change { hazard: None, ..change.clone() });
-    if cost.is_empty() { "not assessed".to_owned() } else { text(&format!("{cost}, not assessed")) }
-}
-
-fn table(rows: &[Row]) -> String {
-    let has_edits = rows.iter().any(|row| !row.edit.is_empty());
-    let mut out = match (rows, has_edits) {
-        ([], _) => "",
-        (_, true) => "\n| server | change | cost | edit |\n|---|---|---|---|\n",
-        (_, false) => "\n| server | change | cost |\n|---|---|---|\n",
-    }
-    .to_owned();
-    for Row { server, change, cost, edit } in rows {
-        let edit = if has_edits { format!(" {edit} |") } else { String::new() };
-        let _ = writeln!(out, "| {server} | {change} | {cost} |{edit}");
+    for (line, sources) in names {
+        let _ = writeln!(out, "- {}: {line}", first_of(&files_of(environments, &sources, code), MAX_NAMES));
     }
     out
 }

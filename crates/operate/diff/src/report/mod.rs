@@ -8,6 +8,7 @@ mod edit;
 mod human;
 mod json;
 mod markdown;
+mod markdown_table;
 #[cfg(test)]
 mod tests;
 
@@ -61,6 +62,11 @@ pub struct DiffReport<'a> {
 }
 
 impl DiffReport<'_> {
+    /// The edited file and line that a change is from. `None` if the edit only removes lines, or if the input is a spec.
+    fn edit_of(&self, change: &Change) -> Option<(String, usize)> {
+        self.edited_lines.place(self.sources, change.span?)
+    }
+
     /// What changes with a group of changes of the deployment `name`: without a spec, the workloads of its nodes.
     fn subjects(&self, name: &str, group: &ChangeGroup<'_>) -> Vec<String> {
         let Some(workloads) = self.diff.workloads.get(name) else { return vec![name.to_owned()] };

@@ -22,7 +22,7 @@ pub enum Assumed {
 pub enum Candidates {
     /// Only the one in the configuration: it was read, or it is the default of every possible version.
     One,
-    /// Each default, with the first version that has it, from old to new.
+    /// Each default, with the first version that has it, from old to new. It is `Unsupported` before the setting existed.
     ByVersion(Vec<(Version, ConfigValue)>),
     Any,
 }
@@ -44,14 +44,18 @@ impl ServerConfig {
     }
 
     fn defaults_by_version(&self, key: &SettingKey) -> Candidates {
+        let written: Vec<SettingKey> = self.entries().map(|(key, _)| key).collect();
         let mut defaults = Vec::new();
         for minor in supported_minors(self.target.engine) {
             let mut config = self.clone();
             config.target.versions = VersionRange::exactly(minor.range.last);
-            let value = config.on_last_version().get(key).value;
-            // A version that lacks the setting refuses the other side, which sets it.
-            if value != ConfigValue::Unsupported {
-                defaults.push((minor.range.first, value));
+            let config = config.on_last_version();
+            // The server does not run a version that refuses one of its settings.
+            let is_refused = |key: &SettingKey| {
+                key.is_known(&self.target) && config.get(key).value == ConfigValue::Unsupported
+            };
+            if !written.iter().any(is_refused) {
+                defaults.push((minor.range.first, config.get(key).value));
             }
         }
         defaults.dedup_by(|later, earlier| later.1 == earlier.1);

@@ -13,7 +13,7 @@ use cachewright_servers::value::{Value, option_value_to_stat, parse_size};
 use super::defaults::{DETAIL_ENABLED, is_shorthand};
 use super::key::Definition;
 use super::modules::{ModuleDifference, compare_modules};
-use super::{Candidates, ConfigValue, Fallback, ServerConfig, Setting, SettingKey, UnknownValue};
+use super::{Assumed, Candidates, ConfigValue, Fallback, ServerConfig, Setting, SettingKey, UnknownValue};
 use crate::users::{UserDifference, compare_users};
 use crate::{NodeKind, Origin, Property, PropertyEntry, PropertyValue};
 
@@ -185,6 +185,14 @@ impl ServerConfig {
             }
             _ => Outcome::Different,
         };
+        // If neither side sets it, a default that is only assumed says nothing.
+        let are_defaults = before.origin == Origin::Default && after.origin == Origin::Default;
+        if are_defaults
+            && (self.assumed != Assumed::Nothing || new.assumed != Assumed::Nothing)
+            && self.target.release() != new.target.release()
+        {
+            return None;
+        }
         let candidates = [self.candidates(&old_key), new.candidates(key)];
         let is_assumed = candidates != [Candidates::One, Candidates::One];
         // "No difference" is a claim too, so a value that is written is compared with all that the other side may have.
@@ -196,7 +204,6 @@ impl ServerConfig {
         };
 
         // Defaults that we do not know, and defaults that only one of two engines has, are no difference.
-        let are_defaults = before.origin == Origin::Default && after.origin == Origin::Default;
         let is_in_both = old_key.is_known(&self.target) == key.is_known(&new.target);
         if are_defaults && !(is_certain && is_in_both) {
             return None;

@@ -92,7 +92,11 @@ fn without_alternatives(all: &[Peer], mut set: ReplicaSet) -> ReplicaSet {
     let replicas = set.replicas.clone();
     let sentinels: Vec<usize> = set.sentinels.iter().map(|(index, _)| *index).collect();
     set.replicas.retain(|index| runs_beside_all(all, *index, &replicas));
-    set.sentinels.retain(|(index, _)| runs_beside_all(all, *index, &sentinels));
+    // Files of one name in several directories may be for one host each, or alternatives. Either way, one of them runs.
+    let file_name = |index: &usize| all[*index].endpoint.declaration.file_name();
+    let stand_in =
+        sentinels.first().filter(|first| sentinels.iter().all(|other| file_name(other) == file_name(first)));
+    set.sentinels.retain(|(index, _)| stand_in == Some(index) || runs_beside_all(all, *index, &sentinels));
     set
 }
 
