@@ -595,3 +595,65 @@ fn a_line_that_older_versions_refuse_is_named_even_at_its_default() {
     let old = format!("{old}set-max-listpack-value 64\n");
     assert!(!comment_between("redis.conf", &old, &format!("{old}{line}")).contains("does not start"));
 }
+
+#[test]
+fn a_project_that_is_split_or_joined_keeps_its_servers() {
+    let (image, volume) = ("    image: redis:7.2.4\n", "    volumes: [data:/data]\n");
+    let whole = format!("services:\n  cache:\n{image}{volume}");
+    let base = format!("services:\n  cache:\n{image}");
+    let top = format!("include: [docker-compose.yml]\nservices:\n  cache:\n{volume}");
+    let split = [("compose.yml", &*whole), ("base", &*base), ("top", &*top)];
+    let joined = [("whole", &*whole), ("docker-compose.yml", &*base), ("docker-compose-run.yml", &*top)];
+    for comment in [
+        comment_for(&split, "rm compose.yml; mv base docker-compose.yml; mv top docker-compose-run.yml"),
+        comment_for(&joined, "rm docker-compose*.yml; mv whole compose.yml"),
+    ] {
+        assert!(!comment.contains("no longer declared") && !comment.contains("New servers"), "{comment}");
+    }
+}
+
+#[test]
+fn a_new_override_is_not_said_to_edit_the_env_file() {
+    let files =
+        [("compose.yaml", COMPOSE), (".env", "A=1\n"), ("new", "services: {cache: {mem_limit: 1g}}\n")];
+    let comment = comment_for(&files, "mv new compose.prod.yaml");
+    assert!(comment.contains("512m → 1g") && !comment.contains(".env"), "{comment}");
+}
+
+#[test]
+fn a_replaced_workload_names_only_the_file_that_declares_it() {
+    let other = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: app}\ndata: {host: app-redis-master}\n";
+    let files = [("k/redis.yaml", WORKLOAD), ("k/app.yaml", other)];
+    let comment = comment_for(&files, "sed -i s/app-redis-master/app-redis-2/ k/*.yaml");
+    assert!(comment.contains("in `app-redis-master` of `k/redis.yaml`: no longer declared"), "{comment}");
+    assert!(!comment.contains("app.yaml"), "{comment}");
+}
+
+#[test]
+fn protected_mode_is_no_risk_if_the_same_edit_sets_a_password() {
+    for (old, new) in [("yes", "no"), ("no", "yes")] {
+        let new = format!("protected-mode {new}\nrequirepass 0123456789abcdef0123456789abcdef\n");
+        let comment = comment_between("redis.conf", &format!("protected-mode {old}\n"), &new);
+        assert!(
+            comment.contains("requirepass: clients") && !comment.contains("protected-mode:"),
+            "{comment}"
+        );
+    }
+}
+
+#[test]
+fn a_port_on_loopback_is_no_exposure() {
+    for (port, is_exposure) in [("127.0.0.1:6379:6379", false), ("6379:6379", true)] {
+        let comment = comment_between("compose.yaml", COMPOSE, &format!("{COMPOSE}    ports: ['{port}']\n"));
+        assert_eq!(comment.contains("**exposure**"), is_exposure, "{comment}");
+    }
+}
+
+#[test]
+fn a_danger_that_depends_on_what_was_not_read_is_named_with_its_condition() {
+    let old = COMPOSE
+        .replace("redis:7.2.4", "example/redis:1")
+        .replace("    command: redis-server --save 30 1\n", "");
+    let comment = comment_between("compose.yaml", &old, &old.replace("old:", "new:"));
+    assert!(comment.contains("volumes: not assessed: if the server keeps data"), "{comment}");
+}

@@ -27,7 +27,10 @@ pub(super) fn setting_name(difference: &SettingDifference, new: &ServerConfig) -
     // Cut off anything that is attached to it, such as `=password`.
     let word = name.split(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c)).next();
     let is_confidential = difference.old.is_confidential || difference.new.is_confidential;
-    word.filter(|word| !word.is_empty() && !is_confidential).unwrap_or(HIDDEN_NAME).to_owned()
+    match word.filter(|_| !is_confidential) {
+        Some(word) if word == name => word.to_owned(),
+        word => format!("{}{HIDDEN_NAME}", word.unwrap_or_default()),
+    }
 }
 
 /// The old and the new value of a setting.

@@ -385,9 +385,10 @@ fn loses_port(old: &Runtime, new: &Runtime) -> bool {
 fn gains_port(old: &Runtime, new: &Runtime) -> bool {
     let is_only_port_moved =
         old.network.ports.len() == 1 && new.network.ports.len() == 1 && reach(new) <= reach(old);
-    // A port inside the cluster adds no clients, because pods reach each other without a Service.
-    !is_only_port_moved
-        && new.network.ports.iter().any(|port| port.scope != PortScope::Cluster && !publishes(old, port))
+    // Pods reach each other without a Service, and the users of a host reach its containers without a published port.
+    let adds_clients =
+        |port: &&PublishedPort| ![PortScope::Cluster, PortScope::Loopback].contains(&port.scope);
+    !is_only_port_moved && new.network.ports.iter().filter(adds_clients).any(|port| !publishes(old, port))
 }
 
 /// Whether a container publishes this port, to at least the same clients.

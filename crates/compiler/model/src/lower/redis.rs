@@ -164,10 +164,9 @@ fn deployment(
     let mut doubts = explicit.doubts();
     let nodes =
         layout.bare_nodes.iter().map(|bare| node(lowering, &node_context, bare, &mut doubts)).collect();
+    let has_login = replication.is_some() || certificate_user.is_some();
     let mut unknown_parts = lowering.unreadable_parts(name, spec);
-    let lacks_login = spec.replication.is_some() && replication.is_none() && certificate_user.is_none();
-    unknown_parts.extend(lacks_login.then_some(Part::Replication));
-    unknown_parts.extend((spec.tls.is_some() && tls.is_none()).then_some(Part::Tls));
+    unknown_parts.extend(invalid_parts(spec, has_login, tls.is_some()));
     if lowering.settings_unreadable(name, spec) {
         doubts.add_about_all(Doubt::Invalid);
     }
@@ -196,6 +195,12 @@ fn deployment(
         lower_on_service(lowering, &mut deployment, version);
     }
     Some(deployment)
+}
+
+/// The tables that the spec has, but that a mistake has kept from becoming a login or TLS settings.
+fn invalid_parts(spec: &DeploymentSpec, has_login: bool, has_tls: bool) -> impl Iterator<Item = Part> {
+    let replication = (spec.replication.is_some() && !has_login).then_some(Part::Replication);
+    replication.into_iter().chain((spec.tls.is_some() && !has_tls).then_some(Part::Tls))
 }
 
 /// Translates the settings of a deployment into the parameters of its managed service.

@@ -1,9 +1,9 @@
 //! A whole repository, for the commands besides `check`: its specs, their output directories, and its history.
-//!
-//! An *environment* is a spec that is not only a layer, or a set of other files such as a Compose project.
 
+mod environment;
 mod not_compared;
 mod outputs;
+mod pairing;
 mod revisions;
 
 use std::path::{Path, PathBuf};
@@ -13,8 +13,10 @@ use cachewright_diagnostic::Sources;
 use cachewright_files::{ConfinedReader, Excludes};
 use cachewright_model::spec::{Date, FileReader};
 
+pub use self::environment::{Content, Environment};
 pub use self::outputs::{EditedOutput, OutputError, RenderedOutput, find_outputs};
-pub use self::revisions::{Content, Environment, EnvironmentPair, Revisions};
+pub use self::pairing::EnvironmentPair;
+pub use self::revisions::Revisions;
 use crate::discover::discover;
 use crate::discover::layers::{SplitInputs, is_spec, split_layers};
 use crate::input::Input;

@@ -16,7 +16,7 @@ pub(super) fn limit_data_risks(change: &mut Change, keeps_data: Option<bool>) {
         match keeps_data {
             // What one version cannot load of another is known, whatever the server saves.
             None if change.subject == Subject::Version => {
-                hazard.warning.insert_str(0, "if the server saves its data: ")
+                hazard.warning.insert_str(0, "if the server saves its data: ");
             }
             None => *hazard = Harm::UnknownData.hazard(),
             // Any restart empties this server, and the report says so.

@@ -56,6 +56,7 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
     let added: Vec<Side<'m>> = pairs.added.iter().map(|node| Side::new(new, node)).collect();
     let of_removed = pairs.removed.iter().map(|node| (old, *node));
     let workloads = workloads(of_removed.chain(AnyNode::all(&new.model).map(|node| (new, node))));
+    let removed: Vec<Side<'m>> = pairs.removed.iter().map(|node| Side::new(old, node)).collect();
     let mut diff = Diff::from_pairs(pairs, &|old_node, node| {
         // A replica keeps its primary if its old primary and its new one were paired with each other.
         let upstreams = old.member(old_node).upstream.zip(new.member(node).upstream);
@@ -92,6 +93,9 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
 
     adapt_removals(old, &mut diff.nodes, &kept_deployments, &added, release);
     diff.workloads = workloads;
+    for side in added.iter().chain(&removed) {
+        diff.declaring_files.entry(side.workload()).or_default().insert(side.declaring_file().to_owned());
+    }
     diff.deployments.extend(deployment_changes.into_iter().map(|((name, _), change)| (name, change)));
     diff.deployments.extend(super::caches::changes(&old.stack, &new.stack, &mut diff.new_servers));
     diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));

@@ -4,11 +4,12 @@ use cachewright_change::order::restarts_empty;
 use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, ComparedValue, REPLICATION_LOGIN, Subject, enabling_setting};
 use cachewright_model::runtime::Runtime;
+use cachewright_model::users::DEFAULT_USER;
 use cachewright_scan::ConfigKind;
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
-    ACLFILE, MAXMEMORY, MAXMEMORY_POLICY, REPLICA_ANNOUNCE_IP, REPLICAOF, TLS_CA_CERT_FILE, TLS_CERT_FILE,
-    TLS_KEY_FILE,
+    ACLFILE, MAXMEMORY, MAXMEMORY_POLICY, PROTECTED_MODE, REPLICA_ANNOUNCE_IP, REPLICAOF, TLS_CA_CERT_FILE,
+    TLS_CERT_FILE, TLS_KEY_FILE,
 };
 
 use super::container::{add_runtime_changes, address_change};
@@ -66,7 +67,10 @@ pub(super) fn server_changes(
         let evicts_nothing = change.is_setting(MAXMEMORY_POLICY)
             && !new.hides_settings()
             && new.config.bytes(MAXMEMORY) == Some(0);
-        if evicts_nothing || (keeps_primary && change.is_setting(REPLICAOF)) {
+        // The files take effect together, and protected mode does nothing once clients need a login.
+        let protects_nothing = change.is_setting(PROTECTED_MODE)
+            && new.config.users.get(DEFAULT_USER).is_some_and(|user| !user.is_open());
+        if evicts_nothing || protects_nothing || (keeps_primary && change.is_setting(REPLICAOF)) {
             change.hazard = None;
         }
         // What could not be read may turn the setting's feature on.

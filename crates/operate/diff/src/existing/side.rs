@@ -304,8 +304,11 @@ impl<'m> Side<'m> {
         if self.container().is_none() {
             return self.server.path().to_owned();
         }
-        let file = self.sources().locate(self.server.declaration.span).file;
-        PathBuf::from(file).join(self.namespace()).join(self.server.path())
+        PathBuf::from(self.declaring_file()).join(self.namespace()).join(self.server.path())
+    }
+
+    pub(super) fn declaring_file(&self) -> &str {
+        self.sources().locate(self.server.declaration.span).file
     }
 
     /// The last `depth` parts of its location, but at least the whole name of a container, and which copy it is.

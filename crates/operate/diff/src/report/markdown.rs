@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, Risk, Subject};
 use cachewright_diagnostic::escape::markdown::{code, html_text, text};
 use cachewright_diagnostic::output::messages::Message;
@@ -13,7 +14,7 @@ use cachewright_diagnostic::{Level, Tag};
 use cachewright_plan::report::describe;
 use cachewright_plan::{Operation, Step};
 
-use super::markdown_table::{Edits, Row, is_not_assessed, rows, rows_by_environments, table};
+use super::markdown_table::{Edits, Row, rows, rows_by_environments, table};
 use super::{
     ChangeGroup, DiffReport, EnvironmentReport, describe_access, finding_messages, first_of, sections,
 };
@@ -97,7 +98,8 @@ pub(super) fn render(environments: &[EnvironmentReport<'_>]) -> String {
     let mut out = if is_serious { "### Risks\n" } else { "### Cache changes\n" }.to_owned();
     out += &concern_list(concerns);
     out += &list("New servers", environments, |report| {
-        report.diff.new_servers.iter().map(new_servers_line).collect()
+        let line = |servers: &NewServers| (new_servers_line(servers), report.declaring_files(&servers.name));
+        report.diff.new_servers.iter().map(line).collect()
     });
     out += &list("Secrets to create first", environments, new_secrets_lines);
     out += &list("Partly compared", environments, partly_compared_lines);
@@ -162,6 +164,9 @@ fn title(environments: &[EnvironmentReport<'_>], sharing: &[usize], rows: &[(Row
 /// The index of an environment, with the edited files that a statement is from. If there are none, it may be from any.
 type Source = (usize, Vec<String>);
 
+/// A line of Markdown, and the files that it is about, if those are known.
+type Line = (String, Vec<String>);
+
 /// Where a statement is from: edited files, or else the names of environments. An environment is only named besides its
 /// files if the same edit has another effect on another one. `code` marks up a name.
 fn files_of(
@@ -176,7 +181,10 @@ fn files_of(
         match &environment.edited_files[..] {
             [] => names.push(code(&environment.name)),
             all => {
-                by_edit.entry(if files.is_empty() { all } else { files }).or_default().push(&environment.name)
+                by_edit
+                    .entry(if files.is_empty() { all } else { files })
+                    .or_default()
+                    .push(&environment.name);
             }
         }
     }
@@ -197,15 +205,18 @@ fn files_of(
 
 /// The first reasons why the rest of the comment may be incomplete for an environment. If there is no rest, the environment
 /// is listed as not compared instead.
-fn partly_compared_lines(report: &DiffReport<'_>) -> Vec<String> {
+fn partly_compared_lines(report: &DiffReport<'_>) -> Vec<Line> {
     if rows(report).is_empty() && report.diff.new_servers.is_empty() {
         return Vec::new();
     }
     let messages = finding_messages(&report.diff).into_iter().map(|(_, finding)| finding.message);
-    let gaps = messages.filter(|message| message.rule.has_tag(Tag::Unchecked)).map(|gap| gap.fields.message);
+    let gaps = messages
+        .filter(|message| message.rule.has_tag(Tag::Unchecked))
+        .map(|gap| (gap.fields.message, vec![gap.fields.file]));
     let unread = report.diff.deployments.iter().filter(|(_, change)| !change.class.is_compared());
-    let reasons = unread.filter_map(|(name, change)| Some(format!("`{name}`: {}", change.note.as_ref()?)));
-    reasons.chain(gaps).take(MAX_REASONS).map(|reason| text(&reason)).collect()
+    let reasons = unread
+        .filter_map(|(name, change)| Some((format!("`{name}`: {}", change.note.as_ref()?), Vec::new())));
+    reasons.chain(gaps).take(MAX_REASONS).map(|(reason, files)| (text(&reason), files)).collect()
 }
 
 /// The names of the files whose edits were not compared. Git shows their lines.
@@ -236,10 +247,10 @@ fn new_servers_line(servers: &NewServers) -> String {
 }
 
 /// One line with all new secrets, or no line if there are none.
-fn new_secrets_lines(report: &DiffReport<'_>) -> Vec<String> {
+fn new_secrets_lines(report: &DiffReport<'_>) -> Vec<Line> {
     let secrets: Vec<String> =
         report.diff.new_secrets.iter().map(|secret| code(&secret.to_string())).collect();
-    if secrets.is_empty() { Vec::new() } else { vec![secrets.join(", ")] }
+    if secrets.is_empty() { Vec::new() } else { vec![(secrets.join(", "), Vec::new())] }
 }
 
 /// One Markdown line for each concern, by kind. A concern that several environments share is listed once.
@@ -332,9 +343,9 @@ fn subject_names(group: &ChangeGroup<'_>, change: &Change) -> Vec<String> {
 /// The kind and the plain text of each warning about a change.
 fn change_warnings(change: &Change, is_spec: bool) -> Vec<(ConcernKind, String)> {
     let mut warnings = Vec::new();
-    // Without a spec, most edits have a part that is not assessed. Its row says so.
+    // Without a spec, most edits have a part that is not assessed. Its row says so, unless there is something to check.
     if let Some(hazard) = &change.hazard
-        && (is_spec || !is_not_assessed(change))
+        && (is_spec || ![Harm::NotAssessed, Harm::UnknownValue].iter().any(|harm| *hazard == harm.hazard()))
     {
         warnings.push((ConcernKind::from_risks(&hazard.risks), hazard.warning.clone()));
     }
@@ -370,7 +381,12 @@ fn concerns(report: &DiffReport<'_>) -> BTreeMap<(String, Concern), BTreeSet<Str
                     for (kind, warning) in change_warnings(change, report.is_spec) {
                         // The workload already names a server that is no longer declared.
                         if change.subject == Subject::Server && !report.is_spec && !group.nodes.is_empty() {
-                            add(&server, kind, &format!("no longer declared: {warning}"), &[]);
+                            add(
+                                &server,
+                                kind,
+                                &format!("no longer declared: {warning}"),
+                                &report.declaring_files(&server),
+                            );
                         } else {
                             let (subjects, files) =
                                 subjects_by_warning.entry((server.clone(), kind, warning)).or_default();
@@ -444,12 +460,13 @@ fn only_empties_cache(step: &Step, report: &DiffReport<'_>) -> bool {
 fn list(
     title: &str,
     environments: &[EnvironmentReport<'_>],
-    lines: impl Fn(&DiffReport<'_>) -> Vec<String>,
+    lines: impl Fn(&DiffReport<'_>) -> Vec<Line>,
 ) -> String {
     let mut names: BTreeMap<String, Vec<Source>> = BTreeMap::new();
     for (index, environment) in environments.iter().enumerate() {
-        for line in environment.changes.iter().flat_map(&lines) {
-            names.entry(line).or_default().push((index, Vec::new()));
+        for (line, mut files) in environment.changes.iter().flat_map(&lines) {
+            files.retain(|file| environment.edited_files.contains(file));
+            names.entry(line).or_default().push((index, files));
         }
     }
     let mut out = if names.is_empty() { String::new() } else { format!("\n**{title}**\n\n") };

@@ -20,8 +20,8 @@ pub(super) struct Row {
     cost: String,
 }
 
-/// The edited files and lines that a row is from.
-pub(super) type Edits = BTreeSet<(String, usize)>;
+/// The edited files and lines that a row is from. A server that is no longer declared has no line.
+pub(super) type Edits = BTreeSet<(String, Option<usize>)>;
 
 /// Each row once, by the indexes of the environments that have it. So an edit of a shared layer is in one table.
 pub(super) fn rows_by_environments(
@@ -65,7 +65,7 @@ pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
             .all(|change| change.subject == Subject::Files);
         for group in section.groups {
             let server = server_cell(report, &name, &group);
-            for change in group.changes {
+            for &change in &group.changes {
                 let is_new_server = change.subject == Subject::Server && change.live == ComparedValue::Absent;
                 // The list of changed files only matters if nothing else explains it.
                 let is_explained = change.subject == Subject::Files && !has_only_files;
@@ -83,10 +83,14 @@ pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
                 if let Some(note) = &change.note {
                     let _ = write!(cell, " ({})", text(note));
                 }
-                rows.push((
-                    Row { server: server.clone(), change: cell, cost: cost(change) },
-                    report.edit_of(change).into_iter().collect(),
-                ));
+                let edits = if change.subject == Subject::Server {
+                    let workloads = report.subjects(&name, &group);
+                    let files = workloads.iter().flat_map(|workload| report.declaring_files(workload));
+                    files.map(|file| (file, None)).collect()
+                } else {
+                    report.edit_of(change).map(|(file, line)| (file, Some(line))).into_iter().collect()
+                };
+                rows.push((Row { server: server.clone(), change: cell, cost: cost(change) }, edits));
             }
         }
     }
@@ -143,7 +147,7 @@ fn cost(change: &Change) -> String {
 }
 
 pub(super) fn table(rows: &[(Row, Edits)]) -> String {
-    let has_edits = rows.iter().any(|(_, edits)| !edits.is_empty());
+    let has_edits = rows.iter().flat_map(|(_, edits)| edits).any(|(_, line)| line.is_some());
     let mut out = match (rows, has_edits) {
         ([], _) => "",
         (_, true) => "\n| server | change | cost | edit |\n|---|---|---|---|\n",
@@ -151,14 +155,15 @@ pub(super) fn table(rows: &[(Row, Edits)]) -> String {
     }
     .to_owned();
     for (Row { server, change, cost }, edits) in rows {
-        let places: Vec<String> = edits.iter().map(|(file, line)| code(&format!("{file}:{line}"))).collect();
+        let place = |(file, line): &(String, Option<usize>)| Some(code(&format!("{file}:{}", (*line)?)));
+        let places: Vec<String> = edits.iter().filter_map(place).collect();
         let edit = if has_edits { format!(" {} |", first_of(&places, 1)) } else { String::new() };
         let _ = writeln!(out, "| {server} | {change} | {cost} |{edit}");
     }
     out
 }
 
-pub(super) fn is_not_assessed(change: &Change) -> bool {
+fn is_not_assessed(change: &Change) -> bool {
     change.risk() == Some(Risk::Unchecked)
 }
 

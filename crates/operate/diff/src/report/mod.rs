@@ -67,6 +67,11 @@ impl DiffReport<'_> {
         self.edited_lines.place(self.sources, change.span?)
     }
 
+    /// The files that declare a new or removed workload. Empty for a spec.
+    fn declaring_files(&self, workload: &str) -> Vec<String> {
+        self.diff.declaring_files.get(workload).map_or_default(|files| files.iter().cloned().collect())
+    }
+
     /// What changes with a group of changes of the deployment `name`: without a spec, the workloads of its nodes.
     fn subjects(&self, name: &str, group: &ChangeGroup<'_>) -> Vec<String> {
         let Some(workloads) = self.diff.workloads.get(name) else { return vec![name.to_owned()] };
