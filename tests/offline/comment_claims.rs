@@ -160,6 +160,8 @@ fn a_newer_chart_points_to_helm_template() {
     assert_snapshot!(comment_between("app.yaml", RELEASE, &newer), @"
     ### Cache changes
 
+    - **unchecked** in `app-redis-master` of `app.yaml`: version: not assessed: a version is not stated or not known; make sure that the new server can load the old data
+
     **Partly compared**
 
     - `app.yaml`: `app-redis-master` is only partly checked: cachewright only knows its chart up to version 22.0.7, so check the output of `helm template`

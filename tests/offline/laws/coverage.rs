@@ -281,7 +281,13 @@ fn the_laws_hold_for_configuration_files() {
     let mut inputs = existing_files();
     inputs
         .retain(|input| input.path.extension() == Some("conf".as_ref()) && !input.name.contains("memcached"));
-    assert_partial_law(90, &inputs, &[], conf_violations);
+    let why =
+        "a variable is how each server gets its own address to announce, so that is not reported as a gap";
+    let exceptions = [
+        "cases/replicas-announce-the-primary/hosts/h2/redis.conf",
+        "cases/replicas-announce-the-primary/hosts/h3/redis.conf",
+    ];
+    assert_partial_law(90, &inputs, &exceptions.map(|input| Exception { input, why }), conf_violations);
 }
 
 fn the_laws_hold_for_the_corpus(corpus: &Corpus) {

@@ -77,7 +77,7 @@ impl ExistingServer {
     }
 }
 
-/// Whether only the identity of a server is unknown. Each pod or host has its own, and no rule depends on it.
+/// Whether only the identity of a server is unknown. A variable is how each pod or host gets its own, so that is no gap.
 fn is_about_identity(unknown: &Unknown) -> bool {
     let UnknownScope::Setting(name) = &unknown.scope else { return false };
     name.contains("announce-") || name.starts_with("sentinel known-") || name == "sentinel myid"
