@@ -659,3 +659,33 @@ fn a_danger_that_depends_on_what_was_not_read_is_named_with_its_condition() {
     let comment = comment_between("compose.yaml", &old, &old.replace("old:", "new:"));
     assert!(comment.contains("volumes: not assessed: if the server keeps data"), "{comment}");
 }
+
+#[test]
+fn a_removed_value_names_the_file_that_had_it() {
+    let compose = "services:\n  a:\n    image: redis:7.2.4\n    command: redis-server /r.conf\n    \
+                   volumes: ['./a.conf:/r.conf']\n    ports: ['6379:6379']\n    user: '999'\n";
+    let files = [("compose.yaml", compose), ("a.conf", "appendonly yes\nhz 20\n"), (".env", "A=1\n")];
+    let comment =
+        comment_for(&files, "sed -i '/ports/d; /appendonly/d; s/A=1/A=2/' compose.yaml a.conf .env");
+    assert!(comment.contains("**lockout** in `a` of `compose.yaml`: published ports"), "{comment}");
+    assert!(comment.contains("in `a` of `a.conf`: appendonly"), "{comment}");
+    assert!(!comment.contains(".env"), "{comment}");
+
+    let comment = comment_for(&files, "sed -i '/user/d; s/A=1/A=2/' compose.yaml .env");
+    assert!(comment.contains("<summary><code>compose.yaml</code></summary>"), "{comment}");
+}
+
+#[test]
+fn what_a_model_makes_up_is_not_printed() {
+    let old = RELEASE.replace("architecture: standalone", "sentinel: {enabled: true}");
+    let comment = comment_between(
+        "app.yaml",
+        &old,
+        &format!("{old}    replica: {{persistence: {{enabled: false}}}}\n"),
+    );
+    assert!(comment.contains("**data-loss**") && !comment.contains("/unused"), "{comment}");
+
+    let old = WORKLOAD.replace(", namespace: app", "");
+    let comment = comment_between("app.yaml", &old, &old.replace("app-redis-headless", "other"));
+    assert!(comment.contains("serviceName") && !comment.contains(".default."), "{comment}");
+}

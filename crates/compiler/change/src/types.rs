@@ -480,6 +480,8 @@ pub struct Change {
     pub hazard: Option<Hazard>,
     /// Where the spec sets the wanted value.
     pub span: Option<Span>,
+    /// Where the old input sets the old value. Only a comparison of files without a spec has it.
+    pub old_span: Option<Span>,
     pub note: Option<String>,
     /// Whether it allows anonymous access. Such a difference is reported first.
     pub allows_anonymous_access: bool,
@@ -497,6 +499,7 @@ impl Change {
             action: None,
             hazard: None,
             span: None,
+            old_span: None,
             note: None,
             allows_anonymous_access: false,
             access: None,

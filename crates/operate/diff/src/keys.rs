@@ -18,9 +18,9 @@ fn change(name: &str, edit: &KeyEdit) -> Change {
         [Some(old), Some(new)] => [old, new].map(ComparedValue::Text),
         _ => [ComparedValue::Unknown, ComparedValue::Unknown],
     };
-    Change::new(Subject::Key(name.to_owned()), ChangeClass::Changed, wanted, live)
-        .with_span(edit.new.as_ref().map(|value| value.span))
-        .risky(Harm::NotAssessed.hazard())
+    let [old_span, span] = [&edit.old, &edit.new].map(|value| value.as_ref().map(|value| value.span));
+    let change = Change::new(Subject::Key(name.to_owned()), ChangeClass::Changed, wanted, live);
+    Change { span, old_span, ..change.risky(Harm::NotAssessed.hazard()) }
 }
 
 /// Whether a change only names an edited key, without its values.

@@ -110,7 +110,13 @@ impl RuntimePart {
         }
 
         let (before, after) = unknown_if_equal(shown(&old_entries, old), shown(&new_entries, new));
-        let span = new_entries.last().and_then(|entry| entry.spans.last().copied());
+        // An entry that both sides have is not what the edit is about.
+        let [old_span, span] =
+            [(&old_entries, &new_entries), (&new_entries, &old_entries)].map(|(own, others)| {
+                let differing =
+                    own.iter().rfind(|entry| others.iter().all(|other| other.value != entry.value));
+                differing.or(own.last())?.spans.last().copied()
+            });
         let change =
             Change::new(Subject::Runtime(self.into()), ChangeClass::Changed, after, before).with_span(span);
         // The ports of a pod are those of its Services, which change without it.
@@ -120,6 +126,7 @@ impl RuntimePart {
             change.action(Action::Restart)
         };
         Some(Change {
+            old_span,
             hazard: self.harms(old_runtime, new_runtime).into_iter().map(Harm::hazard).reduce(Hazard::and),
             ..change
         })
@@ -337,10 +344,20 @@ fn first_name_only_in(server: &ExistingServer, other: &ExistingServer, is_pod: b
     // Each DNS name of a pod has a form with its domain. Names without a dot only distinguish the pod from its copies.
     let mut names = server.addresses.iter().filter(|name| !is_pod || name.contains('.'));
     match names.find(|name| !other.addresses.contains(name)) {
-        Some(name) if server.is_public(name) => ComparedValue::Text(name.clone()),
+        Some(name) if server.is_public(name) => {
+            ComparedValue::Text(without_assumed_domain(name, server).to_owned())
+        }
         Some(_) => ComparedValue::Text(HIDDEN_NAME.to_owned()),
         None => ComparedValue::Absent,
     }
+}
+
+/// A DNS name without its namespace and domain, if the input does not state the namespace.
+fn without_assumed_domain<'a>(name: &'a str, server: &ExistingServer) -> &'a str {
+    let is_assumed = server.runtime.as_ref().is_some_and(|runtime| {
+        runtime.placement.is_namespace_assumed || runtime.placement.namespace.is_none()
+    });
+    name.split_once(".default.svc").filter(|_| is_assumed).map_or(name, |(own, _)| own)
 }
 
 /// A change of the host names under which clients find a container. It shows the first lost and the first new name.

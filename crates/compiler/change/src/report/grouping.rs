@@ -61,7 +61,7 @@ pub fn shared_changes<'a>(
     groups
 }
 
-/// Whether two nodes have the same change. The span does not count, because it may differ between nodes.
+/// Whether two nodes have the same change. The spans do not count, because they may differ between nodes.
 fn is_same(one: &Change, other: &Change) -> bool {
     let Change {
         subject,
@@ -73,6 +73,7 @@ fn is_same(one: &Change, other: &Change) -> bool {
         note,
         access,
         span: _,
+        old_span: _,
         allows_anonymous_access: _,
     } = one;
     (subject, class, wanted, live) == (&other.subject, &other.class, &other.wanted, &other.live)

@@ -67,6 +67,7 @@ fn setting(name: &str, class: ChangeClass, wanted: &str, live: &str) -> Change {
         action: None,
         hazard: None,
         span: None,
+        old_span: None,
         note: None,
         allows_anonymous_access: false,
         access: None,

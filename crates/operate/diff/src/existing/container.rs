@@ -34,6 +34,10 @@ pub(super) fn add_runtime_changes(
     changes.extend(image_change(before, after, has_new_version));
     for part in RuntimePart::ALL {
         let Some(mut change) = part.change(before, after) else { continue };
+        // The model of a chart does not know where its sentinels mount the volume of their pod.
+        if matches!(part, RuntimePart::Volumes) && new.is_modeled() && new.node.deployment.is_sentinel() {
+            continue;
+        }
         if matches!(part, RuntimePart::Volumes)
             && old.data_location().is_some_and(|place| Some(place) == new.data_location())
         {

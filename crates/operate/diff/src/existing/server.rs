@@ -63,6 +63,7 @@ pub(super) fn server_changes(
         mark_unread_users(change, [old, new]);
         // The span is looked up by name, so this must come before the name is hidden.
         change.span = new.span_of(change);
+        change.old_span = old.place_of(&change.subject);
         adapt_to_source(change, old, new);
         let evicts_nothing = change.is_setting(MAXMEMORY_POLICY)
             && !new.hides_settings()

@@ -372,11 +372,20 @@ impl<'m> Side<'m> {
         })
     }
 
+    /// Where a setting or user is written. The span is not resolved.
+    pub(super) fn place_of(&self, subject: &Subject) -> Option<Span> {
+        match subject {
+            Subject::Setting(name) => self.config.in_effect(name).place(),
+            Subject::User(name) => self.user_spans(name).last().copied(),
+            _ => None,
+        }
+    }
+
     /// Where a change of the configuration is written. The span is not resolved.
     pub(super) fn span_of(&self, change: &Change) -> Option<Span> {
         match &change.subject {
             Subject::Version | Subject::Default(_) => self.server.release.map(|release| release.span),
-            Subject::User(name) => self.user_spans(name).last().copied(),
+            Subject::User(_) => self.place_of(&change.subject),
             _ => change.span,
         }
     }

@@ -7,6 +7,7 @@ use cachewright_change::report::human::node_names;
 use cachewright_change::{Action, Change, ComparedValue, Risk, Subject, wording};
 use cachewright_diagnostic::escape::markdown::{code, text};
 
+use super::edit::Edit;
 use super::markdown::MAX_NAMES;
 use super::{ChangeGroup, DiffReport, EnvironmentReport, first_of, sections};
 use crate::existing::REPLICAS;
@@ -20,8 +21,8 @@ pub(super) struct Row {
     cost: String,
 }
 
-/// The edited files and lines that a row is from. A server that is no longer declared has no line.
-pub(super) type Edits = BTreeSet<(String, Option<usize>)>;
+/// The edits that a row is from.
+pub(super) type Edits = BTreeSet<Edit>;
 
 /// Each row once, by the indexes of the environments that have it. So an edit of a shared layer is in one table.
 pub(super) fn rows_by_environments(
@@ -88,13 +89,15 @@ pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
                     let files = workloads.iter().flat_map(|workload| report.declaring_files(workload));
                     files.map(|file| (file, None)).collect()
                 } else {
-                    report.edit_of(change).map(|(file, line)| (file, Some(line))).into_iter().collect()
+                    report.edit_of(change).into_iter().collect()
                 };
                 rows.push((Row { server: server.clone(), change: cell, cost: cost(change) }, edits));
             }
         }
     }
-    rows.extend(other_keys_row(&other_keys).map(|row| (row, Edits::new())));
+    // The row for other edits has many lines, so it only counts for their files.
+    let files = other_keys.iter().filter_map(|(_, change)| Some((report.edit_of(change)?.0, None)));
+    rows.extend(other_keys_row(&other_keys).map(|row| (row, files.collect())));
     rows
 }
 
@@ -155,7 +158,7 @@ pub(super) fn table(rows: &[(Row, Edits)]) -> String {
     }
     .to_owned();
     for (Row { server, change, cost }, edits) in rows {
-        let place = |(file, line): &(String, Option<usize>)| Some(code(&format!("{file}:{}", (*line)?)));
+        let place = |(file, line): &Edit| Some(code(&format!("{file}:{}", (*line)?)));
         let places: Vec<String> = edits.iter().filter_map(place).collect();
         let edit = if has_edits { format!(" {} |", first_of(&places, 1)) } else { String::new() };
         let _ = writeln!(out, "| {server} | {change} | {cost} |{edit}");

@@ -57,14 +57,14 @@ pub struct DiffReport<'a> {
     pub sources: &'a Sources,
     /// The location of changes that have none of their own.
     pub default_span: Span,
-    /// Empty for specs.
-    pub edited_lines: EditedLines,
+    /// `None` for specs.
+    pub edited_lines: Option<EditedLines<'a>>,
 }
 
 impl DiffReport<'_> {
-    /// The edited file and line that a change is from. `None` if the edit only removes lines, or if the input is a spec.
-    fn edit_of(&self, change: &Change) -> Option<(String, usize)> {
-        self.edited_lines.place(self.sources, change.span?)
+    /// The edit that a change is from. `None` if that is not known, or if the input is a spec.
+    fn edit_of(&self, change: &Change) -> Option<edit::Edit> {
+        self.edited_lines.as_ref()?.of(change)
     }
 
     /// The files that declare a new or removed workload. Empty for a spec.

@@ -84,7 +84,7 @@ fn report(old: &str, new: &str, format: DiffFormat) -> String {
     let diff = diff(old, new);
     emit(
         DiffReport {
-            edited_lines: crate::report::EditedLines::default(),
+            edited_lines: None,
             steps: cachewright_plan::for_diff(old, new),
             diff,
             is_spec: true,

@@ -109,7 +109,7 @@ impl StackComparison {
         DiffReport {
             diff: self.diff(),
             is_spec: false,
-            edited_lines: EditedLines::new(&self.old.stack.sources, &stack.sources),
+            edited_lines: Some(EditedLines::new(&self.old.stack.sources, &stack.sources)),
             steps: Vec::new(),
             model,
             sources: &stack.sources,

@@ -71,7 +71,7 @@ impl RenderedSpec {
     pub fn report<'a>(&'a self, old: &RenderedSpec, diff: Diff<'a>) -> DiffReport<'a> {
         let steps = cachewright_plan::for_diff(old.as_diff_side(), self.as_diff_side());
         DiffReport {
-            edited_lines: crate::report::EditedLines::default(),
+            edited_lines: None,
             diff,
             is_spec: true,
             steps,
