@@ -26,7 +26,8 @@ impl AsRef<[u8]> for Bytes {
 
 impl From<Vec<u8>> for Bytes {
     fn from(content: Vec<u8>) -> Self {
-        Bytes(content.into())
+        // A buffer that has grown has up to twice the room that it needs, and all files of a fleet are held at once.
+        Bytes(content.as_slice().to_vec().into())
     }
 }
 

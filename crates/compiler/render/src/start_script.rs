@@ -132,7 +132,11 @@ fn vars_file(
 pub fn assignments(
     variables: impl Iterator<Item = (&'static str, String)>,
 ) -> Result<String, RenderErrorKind> {
-    variables.map(|(name, value)| Ok(format!("{name}={}\n", quote_for_assignment(&value)?))).collect()
+    let mut text = String::new();
+    for (name, value) in variables {
+        text.extend([name, "=", &quote_for_assignment(&value)?, "\n"]);
+    }
+    Ok(text)
 }
 
 /// The value of a list variable. If there are several entries, each is on a line of its own.
@@ -341,5 +345,5 @@ pub fn quote_for_assignment(value: &str) -> Result<String, RenderErrorKind> {
     let unrepresentable = |cause: Unrepresentable| RenderErrorKind::unrepresentable(value, cause);
     let quoted = quote(value).map_err(unrepresentable)?;
     let is_safe = quoted.starts_with('\'') || quoted.starts_with(|c: char| c.is_ascii_digit());
-    Ok(if is_safe { quoted.into_owned() } else { format!("'{quoted}'") })
+    Ok(if is_safe { quoted.into_owned() } else { ["'", &quoted, "'"].concat() })
 }

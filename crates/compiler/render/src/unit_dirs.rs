@@ -121,7 +121,13 @@ pub(super) fn parent(file: &str) -> String {
 
 /// Makes a path absolute, and resolves `.` and `..`. With systemd, /var/run is always a symlink to /run.
 pub fn normalize(base: &str, path: &str) -> String {
-    let path = spec::normalize(&Path::new("/").join(base).join(path)).to_string_lossy().into_owned();
+    // This runs for each path of each node, and most are as they should be.
+    let is_normal = |rest: &str| rest.split('/').all(|part| !["", ".", ".."].contains(&part));
+    let path = if path.strip_prefix('/').is_some_and(is_normal) {
+        path.to_owned()
+    } else {
+        spec::normalize(&Path::new("/").join(base).join(path)).to_string_lossy().into_owned()
+    };
     if is_at_or_below(&path, "/var/run") { path.trim_prefix("/var").to_owned() } else { path }
 }
 

@@ -104,7 +104,7 @@ impl ServerConfig {
         if entry.is_none() && !self.doubts.has_default(name) {
             return None;
         }
-        // These two cases are most of what is read, and need no copy. `get` decides all others.
+        // These cases are most of what is read, and need no copy. `get` decides all others.
         let is_adjusted =
             matches!(self.fallback, Fallback::AsIfReported) || [DATABASES, PIDFILE].contains(&name);
         match (entry, found) {
@@ -114,6 +114,7 @@ impl ServerConfig {
             (None, Some((directive, _))) if !is_adjusted && self.has_plain_default(directive) => {
                 return self.default_value(directive);
             }
+            (None, None) if self.kind != NodeKind::Memcached => return None,
             _ => {}
         }
         let ConfigValue::Known(value) = self.in_effect(name).value else { return None };

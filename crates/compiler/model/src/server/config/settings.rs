@@ -1,5 +1,6 @@
 //! A table of settings, and the two layers of them that a server has.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use cachewright_diagnostic::Span;
@@ -36,7 +37,11 @@ impl Settings {
     }
 
     pub fn get(&self, name: &str) -> Option<&Setting> {
-        Some(&self.valid[self.search(name).ok()?].1)
+        self.get_with_prefix(name, name_prefix(name))
+    }
+
+    fn get_with_prefix(&self, name: &str, prefix: u128) -> Option<&Setting> {
+        Some(&self.valid[self.search_with_prefix(name, prefix).ok()?].1)
     }
 
     /// Copies the setting first if other tables share it.
@@ -59,10 +64,20 @@ impl Settings {
     }
 
     fn search(&self, name: &str) -> Result<usize, usize> {
-        let wanted = name_prefix(name);
-        self.valid.binary_search_by(|(prefix, setting)| {
-            prefix.cmp(&wanted).then_with(|| setting.name.as_str().cmp(name))
-        })
+        self.search_with_prefix(name, name_prefix(name))
+    }
+
+    fn search_with_prefix(&self, name: &str, wanted: u128) -> Result<usize, usize> {
+        // Only the few entries with the same prefix need their text, which is elsewhere in memory.
+        let mut index = self.valid.partition_point(|(prefix, _)| *prefix < wanted);
+        while let Some((_, setting)) = self.valid.get(index).filter(|(prefix, _)| *prefix == wanted) {
+            match setting.name.as_str().cmp(name) {
+                Ordering::Less => index += 1,
+                Ordering::Equal => return Ok(index),
+                Ordering::Greater => break,
+            }
+        }
+        Err(index)
     }
 
     /// Iterates in name order.
@@ -114,7 +129,8 @@ pub struct Layered {
 
 impl Layered {
     pub fn get(&self, name: &str) -> Option<&Setting> {
-        self.own.get(name).or_else(|| self.shared.get(name))
+        let prefix = name_prefix(name);
+        self.own.get_with_prefix(name, prefix).or_else(|| self.shared.get_with_prefix(name, prefix))
     }
 
     /// Iterates in name order.
