@@ -689,3 +689,51 @@ fn what_a_model_makes_up_is_not_printed() {
     let comment = comment_between("app.yaml", &old, &old.replace("app-redis-headless", "other"));
     assert!(comment.contains("serviceName") && !comment.contains(".default."), "{comment}");
 }
+
+#[test]
+fn an_override_that_starts_to_name_a_server_does_not_add_it() {
+    let files = [
+        ("compose.yaml", COMPOSE),
+        ("compose.override.yaml", "services:\n  cache: {ports: ['6379:6379']}\n"),
+        ("compose.staging.yaml", "services:\n  web: {image: nginx}\n"),
+    ];
+    let comment = comment_for(&files, "echo '  cache: {mem_limit: 1g}' >> compose.staging.yaml");
+    assert!(
+        comment.contains("512m → 1g") && !comment.contains("New servers") && !comment.contains("ports"),
+        "{comment}"
+    );
+}
+
+#[test]
+fn a_file_that_is_only_newly_read_is_not_called_edited() {
+    let mounted = format!(
+        "{}    volumes: ['./r.conf:/r.conf']\n",
+        "services:\n  a:\n    image: redis:7.2.4\n    command: redis-server /r.conf\n"
+    );
+    let files = [
+        ("compose.yaml", "services:\n  a:\n    image: redis:7.2.4\n"),
+        ("r.conf", "maxmemory 1gb\n"),
+        ("new", &mounted),
+    ];
+    let comment = comment_for(&files, "mv new compose.yaml");
+    assert!(comment.contains("**eviction** in `a` of `compose.yaml`:"), "{comment}");
+}
+
+#[test]
+fn values_that_only_a_newer_chart_has_may_do_anything() {
+    let old = RELEASE.replace("22.0.1", "99.0.0")
+        + "    extraConfig: hz 20\n    master: {persistence: {enabled: false}}\n";
+    let new = old
+        .replace("hz 20", "maxmemory 100mb")
+        .replace("master: {", "master: {resources: {limits: {memory: 1Gi}}, ");
+    let comment = comment_between("app.yaml", &old, &new);
+    assert!(comment.contains("other edits: `extraConfig`"), "{comment}");
+    assert!(!comment.contains("has no `maxmemory`") && !comment.contains("restarts empty"), "{comment}");
+}
+
+#[test]
+fn a_global_storage_class_is_a_part_of_the_claims() {
+    let comment =
+        comment_between("app.yaml", RELEASE, &format!("{RELEASE}    global: {{storageClass: fast}}\n"));
+    assert!(comment.contains("volumeClaimTemplates: create the workload again"), "{comment}");
+}

@@ -102,7 +102,7 @@ pub struct Diff<'m> {
     pub new_servers: Vec<NewServers>,
     /// Without a spec: the service, workload, unit or file that declares each node, by its deployment and its name.
     pub workloads: BTreeMap<String, BTreeMap<NodeId, String>>,
-    /// Without a spec: the files that declare each new or removed workload.
+    /// Without a spec: the files that declare each workload, or that did if it is removed.
     pub declaring_files: BTreeMap<String, BTreeSet<String>>,
 }
 

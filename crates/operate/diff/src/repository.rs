@@ -85,7 +85,7 @@ enum Sides {
 ///
 /// `release` is the version to assume for servers that do not state theirs.
 pub fn compare(revisions: Revisions, release: Option<Release>, today: Date) -> Vec<EnvironmentDiff> {
-    let Revisions { mut environments, unread, outputs } = revisions;
+    let Revisions { mut environments, unread, outputs, changed } = revisions;
     add_findings_between_specs(&mut environments, today);
     let mut all = Vec::new();
     for output in outputs {
@@ -95,7 +95,7 @@ pub fn compare(revisions: Revisions, release: Option<Release>, today: Date) -> V
     }
 
     for pair in environments {
-        let compared = compare_pair(pair, release, today);
+        let compared = compare_pair(pair, &changed, release, today);
         if compared.status != Status::Kept || compared.report().needs_review() {
             all.push(compared);
         }
@@ -167,14 +167,19 @@ fn without_servers(stack: &Stack) -> Stack {
     Stack { sources: stack.sources.clone(), ..Stack::default() }
 }
 
-fn compare_pair(pair: EnvironmentPair, release: Option<Release>, today: Date) -> EnvironmentDiff {
+fn compare_pair(
+    pair: EnvironmentPair,
+    changed: &[PathBuf],
+    release: Option<Release>,
+    today: Date,
+) -> EnvironmentDiff {
     let has_same_files = matches!(&pair, EnvironmentPair::Kept { old, new } if old.has_same_files(new));
     let (EnvironmentPair::New(environment)
     | EnvironmentPair::Deleted(environment)
     | EnvironmentPair::Kept { new: environment, .. }) = &pair;
     let format = environment.format;
     let edited_files = match &pair {
-        EnvironmentPair::Kept { old, new } if format.is_some() => new.files_edited_since(old),
+        EnvironmentPair::Kept { old, new } if format.is_some() => new.files_edited_since(old, changed),
         _ => Vec::new(),
     };
     let (path, status, old, new) = match pair {
@@ -249,7 +254,10 @@ fn compare_stacks(
     let before = unparsed_files(&old);
     let after = unparsed_files(&new);
     if before != after {
-        return Err(if after.is_subset(&before) { Obstacle::WasInvalid } else { Obstacle::Invalid(None) });
+        let broken = after.difference(&before).next();
+        return Err(broken.map_or(Obstacle::WasInvalid, |file| {
+            Obstacle::Invalid(Some(format!("`{file}` cannot be parsed")))
+        }));
     }
     let results = [check(&old), check(&new)];
     let comparison = StackComparison::from_checked([old, new], results, release);

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Tag, builtin, characters};
-use cachewright_files::ConfinedReader;
+use cachewright_files::{ConfinedReader, FileText};
 use cachewright_model::spec::FileReader;
 
 use super::classify::has_server_settings;
@@ -30,6 +30,7 @@ use crate::{
 const NODE_WORDS: [&str; 6] = ["node", "master", "primary", "slave", "replica", "sentinel"];
 
 /// Files of one format that are read together. Never empty.
+#[derive(Clone)]
 pub struct FileSet {
     inputs: Vec<InputText>,
     /// For systemd units: configuration files that may be the ones that a unit names by a path on its host.
@@ -112,6 +113,21 @@ impl FileSet {
             return None;
         }
         Some((self, stack))
+    }
+
+    /// Reads those of its files that `reader` has. `None` unless they are a base with overrides, and `reader` has the
+    /// base and a server in it.
+    pub(crate) fn read_base_and_overrides(&self, reader: &ConfinedReader) -> Option<(FileSet, Stack)> {
+        let (base, overrides @ [_, ..]) = self.inputs.split_first()? else { return None };
+        if !matches!(base.format, InputFormat::Compose | InputFormat::HelmValues) {
+            return None;
+        }
+        let read = |input: &InputText| {
+            let file = FileText::decode(&reader.read_bytes(&input.path).ok()?);
+            Some(InputText::new(&input.path, &file, input.format, reader))
+        };
+        let inputs: Vec<_> = std::iter::once(read(base)?).chain(overrides.iter().filter_map(read)).collect();
+        FileSet::new(&inputs).read(reader).filter(|(_, stack)| !stack.servers.is_empty())
     }
 
     /// Filters the findings of files in which no server was found. A mistake may be what hides it.

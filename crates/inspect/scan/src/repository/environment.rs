@@ -23,6 +23,8 @@ pub struct Environment {
     pub format: Option<InputFormat>,
     /// The `.env` or `.tfvars` files with their contents. They may hold secrets, so they are not among the sources.
     variable_files: Vec<(PathBuf, Option<Vec<u8>>)>,
+    /// `None` for a spec.
+    file_set: Option<FileSet>,
 }
 
 /// What an environment is read from: a spec, or other files such as a Compose project.
@@ -32,6 +34,16 @@ pub enum Content {
 }
 
 impl Environment {
+    fn of_files(file_set: FileSet, stack: Stack, reader: &ConfinedReader) -> Self {
+        Environment {
+            path: file_set.main_file(&stack).to_owned(),
+            content: Content::Files(Box::new(stack)),
+            format: Some(file_set.format()),
+            variable_files: variable_files(&file_set, reader),
+            file_set: Some(file_set),
+        }
+    }
+
     pub(super) fn is_spec(&self) -> bool {
         matches!(self.content, Content::Spec(_))
     }
@@ -56,9 +68,9 @@ impl Environment {
         files.eq(other_files) && self.variable_files == other.variable_files
     }
 
-    /// The files that differ from those of an earlier state. If some of them name an engine, only those: a directory of
+    /// Those of the `changed` files that it reads now, or did in an earlier state. If some of them name an engine, only those: a directory of
     /// manifests also has the files of other programs.
-    pub fn files_edited_since(&self, old: &Environment) -> Vec<String> {
+    pub fn files_edited_since(&self, old: &Environment, changed: &[PathBuf]) -> Vec<String> {
         let [old, new] = [old, self].map(|side| {
             let files = side.sources().iter().filter(|source| !source.is_mapped());
             let files = files.map(|source| (source.name.clone(), source.text.as_bytes()));
@@ -69,6 +81,8 @@ impl Environment {
             files.chain(variables).collect::<BTreeSet<_>>()
         });
         let mut edited: Vec<_> = old.symmetric_difference(&new).collect();
+        // An edit can make a server read a file, or stop reading it, without touching that file.
+        edited.retain(|(name, _)| changed.binary_search(&name.into()).is_ok());
         let is_relevant = |(name, text): &&(String, &[u8])| {
             self.format != Some(InputFormat::Kubernetes)
                 || crate::mentions_server(name)
@@ -123,17 +137,11 @@ impl Environment {
         self.variable_files.iter().any(|(file, _)| file == path)
     }
 
-    /// If this environment is one of `others` plus an override file, such as `compose.prod.yaml` on top of `compose.yaml`:
-    /// a copy of that base under this environment's path, to compare this environment with.
-    pub(super) fn base_among<'e>(
-        &self,
-        mut others: impl Iterator<Item = &'e Environment>,
-    ) -> Option<Environment> {
-        if !matches!(self.format, Some(InputFormat::Compose | InputFormat::HelmValues)) {
-            return None;
-        }
-        let base = others.find(|other| other.format == self.format && self.has_file(&other.path))?;
-        Some(Environment { path: self.path.clone(), ..base.copy()? })
+    /// If this environment is a base with overrides, such as `compose.prod.yaml` on top of `compose.yaml`: what its
+    /// files declare in another revision, where an override may be missing or say nothing about the servers.
+    pub(super) fn in_revision(&self, reader: &ConfinedReader) -> Option<Environment> {
+        let (file_set, stack) = self.file_set.as_ref()?.read_base_and_overrides(reader)?;
+        Some(Environment { path: self.path.clone(), ..Environment::of_files(file_set, stack, reader) })
     }
 
     /// `None` for a spec.
@@ -144,6 +152,7 @@ impl Environment {
             content: Content::Files(stack.clone()),
             format: self.format,
             variable_files: self.variable_files.clone(),
+            file_set: self.file_set.clone(),
         })
     }
 
@@ -200,16 +209,12 @@ pub(super) fn environments(
             content: Content::Spec(Box::new(compiled)),
             format: None,
             variable_files: Vec::new(),
+            file_set: None,
         });
     }
-    for (file_set, stack) in found.stacks {
-        all.push(Environment {
-            path: file_set.main_file(&stack).to_owned(),
-            content: Content::Files(Box::new(stack)),
-            format: Some(file_set.format()),
-            variable_files: variable_files(&file_set, reader),
-        });
-    }
+    all.extend(
+        found.stacks.into_iter().map(|(file_set, stack)| Environment::of_files(file_set, stack, reader)),
+    );
     all
 }
 

@@ -42,11 +42,12 @@ const EXTENSIONS: [&str; 24] = [
     "yml",
 ];
 /// The Kubernetes resources that are compared. A volume claim, for example, is not.
-const COMPARED_KINDS: [&str; 17] = [
+const COMPARED_KINDS: [&str; 21] = [
     "Application",
     "ConfigMap",
     "DaemonSet",
     "Deployment",
+    "DeploymentConfig",
     "HelmChart",
     "HelmRelease",
     "HelmRepository",
@@ -58,6 +59,9 @@ const COMPARED_KINDS: [&str; 17] = [
     "RedisFailover",
     "RedisReplication",
     "RedisSentinel",
+    "ReplicaSet",
+    "ReplicationController",
+    "Rollout",
     "Service",
     "StatefulSet",
 ];

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cachewright_files::ConfinedReader;
+
 use super::environment::Environment;
 use crate::InputFormat;
 
@@ -16,7 +18,11 @@ pub enum EnvironmentPair {
 type Unpaired = BTreeMap<usize, Environment>;
 
 /// Pairs environments by their path, then by a file in common, and then by a server in common.
-pub(super) fn pair(old: Vec<Environment>, new: Vec<Environment>) -> Vec<EnvironmentPair> {
+pub(super) fn pair(
+    old: Vec<Environment>,
+    new: Vec<Environment>,
+    [old_reader, reader]: &[ConfinedReader; 2],
+) -> Vec<EnvironmentPair> {
     let mut old: Unpaired = old.into_iter().enumerate().collect();
     let mut new: Unpaired = new.into_iter().enumerate().collect();
     let mut kept =
@@ -29,13 +35,13 @@ pub(super) fn pair(old: Vec<Environment>, new: Vec<Environment>) -> Vec<Environm
     // Adding or removing an override changes the servers of its base, rather than starting or stopping servers.
     let mut others = Vec::new();
     for new in new.into_values() {
-        others.push(match new.base_among(kept.iter().map(|(old, _)| old)) {
+        others.push(match new.in_revision(old_reader) {
             Some(old) => EnvironmentPair::Kept { old, new },
             None => EnvironmentPair::New(new),
         });
     }
     for old in old.into_values() {
-        others.push(match old.base_among(kept.iter().map(|(_, new)| new)) {
+        others.push(match old.in_revision(reader) {
             Some(new) => EnvironmentPair::Kept { old, new },
             None => EnvironmentPair::Deleted(old),
         });

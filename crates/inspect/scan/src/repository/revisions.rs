@@ -20,6 +20,8 @@ pub struct Revisions {
     /// The files with edits that seem to be about a server, but that are not compared.
     pub unread: BTreeSet<PathBuf>,
     pub outputs: Vec<EditedOutput>,
+    /// The files that git reports as changed, sorted.
+    pub changed: Vec<PathBuf>,
 }
 
 impl Revisions {
@@ -65,7 +67,7 @@ impl Revisions {
         let after = Revision { reader, environments: &new, unread: &new_unread };
         let mut unread: BTreeSet<PathBuf> =
             changed.iter().filter(|file| has_uncompared_edit(file, &before, &after)).cloned().collect();
-        let mut environments = pair(old, new);
+        let mut environments = pair(old, new, &readers);
         environments.retain(|pair| {
             let (environment, other_reader, other_unread) = match pair {
                 EnvironmentPair::New(environment) => (environment, old_reader, &old_unread),
@@ -79,7 +81,7 @@ impl Revisions {
             unread.extend(main_file.or(changed.iter().find(|file| environment.has_file(file))).cloned());
             false
         });
-        let mut revisions = Revisions { environments, unread, outputs };
+        let mut revisions = Revisions { environments, unread, outputs, changed };
         if let Some(path) = only {
             revisions.select(path, reader)?;
         }

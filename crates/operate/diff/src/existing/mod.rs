@@ -55,8 +55,13 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
     let kept_deployments = pairs.remaining_groups();
     let added: Vec<Side<'m>> = pairs.added.iter().map(|node| Side::new(new, node)).collect();
     let of_removed = pairs.removed.iter().map(|node| (old, *node));
-    let workloads = workloads(of_removed.chain(AnyNode::all(&new.model).map(|node| (new, node))));
-    let removed: Vec<Side<'m>> = pairs.removed.iter().map(|node| Side::new(old, node)).collect();
+    let all = of_removed.chain(AnyNode::all(&new.model).map(|node| (new, node)));
+    let mut workloads: BTreeMap<String, BTreeMap<NodeId, String>> = BTreeMap::new();
+    let mut declaring_files: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for side in all.map(|(fleet, node)| Side::new(fleet, &node)) {
+        workloads.entry(side.node.group_dir()).or_default().insert(side.node.id().clone(), side.workload());
+        declaring_files.entry(side.workload()).or_default().insert(side.declaring_file().to_owned());
+    }
     let mut diff = Diff::from_pairs(pairs, &|old_node, node| {
         // A replica keeps its primary if its old primary and its new one were paired with each other.
         let upstreams = old.member(old_node).upstream.zip(new.member(node).upstream);
@@ -93,9 +98,7 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
 
     adapt_removals(old, &mut diff.nodes, &kept_deployments, &added, release);
     diff.workloads = workloads;
-    for side in added.iter().chain(&removed) {
-        diff.declaring_files.entry(side.workload()).or_default().insert(side.declaring_file().to_owned());
-    }
+    diff.declaring_files = declaring_files;
     diff.deployments.extend(deployment_changes.into_iter().map(|((name, _), change)| (name, change)));
     diff.deployments.extend(super::caches::changes(&old.stack, &new.stack, &mut diff.new_servers));
     diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));
@@ -117,19 +120,6 @@ fn shows_roles(fleet: &Fleet) -> bool {
             ConfigKind::Memcached | ConfigKind::Acl => true,
         }
     })
-}
-
-/// See [`Diff::workloads`].
-fn workloads<'m>(
-    nodes: impl Iterator<Item = (&'m Fleet, AnyNode<'m>)>,
-) -> BTreeMap<String, BTreeMap<NodeId, String>> {
-    let mut all: BTreeMap<String, BTreeMap<NodeId, String>> = BTreeMap::new();
-    for (fleet, node) in nodes {
-        all.entry(node.group_dir())
-            .or_default()
-            .insert(node.id().clone(), Side::new(fleet, &node).workload());
-    }
-    all
 }
 
 /// Finds the deployments that get another topology, or can only be compared in part. As for a spec, that is reported once

@@ -391,7 +391,11 @@ fn concerns(report: &DiffReport<'_>) -> BTreeMap<(String, Concern), BTreeSet<Str
                             let (subjects, files) =
                                 subjects_by_warning.entry((server.clone(), kind, warning)).or_default();
                             subjects.extend(subject_names(group, change));
-                            files.extend(report.edit_of(change).map(|(file, _)| file));
+                            files.extend(
+                                report
+                                    .edit_of(change)
+                                    .map_or_else(|| report.declaring_files(&server), |(file, _)| vec![file]),
+                            );
                         }
                     }
                 }

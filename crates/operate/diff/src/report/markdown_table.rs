@@ -58,6 +58,10 @@ pub(super) fn rows_by_environments(
 pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
     let mut rows = Vec::new();
     let mut other_keys = Vec::new();
+    let mut workloads = Vec::new();
+    let declarations = |workloads: &[String]| -> Edits {
+        workloads.iter().flat_map(|name| report.declaring_files(name)).map(|file| (file, None)).collect()
+    };
     for (name, section) in sections(report) {
         let has_only_files = section
             .groups
@@ -66,6 +70,7 @@ pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
             .all(|change| change.subject == Subject::Files);
         for group in section.groups {
             let server = server_cell(report, &name, &group);
+            workloads.extend(report.subjects(&name, &group));
             for &change in &group.changes {
                 let is_new_server = change.subject == Subject::Server && change.live == ComparedValue::Absent;
                 // The list of changed files only matters if nothing else explains it.
@@ -84,12 +89,9 @@ pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
                 if let Some(note) = &change.note {
                     let _ = write!(cell, " ({})", text(note));
                 }
-                let edits = if change.subject == Subject::Server {
-                    let workloads = report.subjects(&name, &group);
-                    let files = workloads.iter().flat_map(|workload| report.declaring_files(workload));
-                    files.map(|file| (file, None)).collect()
-                } else {
-                    report.edit_of(change).into_iter().collect()
+                let edits = match change.subject {
+                    Subject::Server => declarations(&report.subjects(&name, &group)),
+                    _ => report.edit_of(change).into_iter().collect(),
                 };
                 rows.push((Row { server: server.clone(), change: cell, cost: cost(change) }, edits));
             }
@@ -98,6 +100,12 @@ pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
     // The row for other edits has many lines, so it only counts for their files.
     let files = other_keys.iter().filter_map(|(_, change)| Some((report.edit_of(change)?.0, None)));
     rows.extend(other_keys_row(&other_keys).map(|row| (row, files.collect())));
+    // If no row knows its edit, the files of the servers that change stand in for them.
+    if rows.iter().all(|(_, edits)| edits.is_empty())
+        && let Some((_, edits)) = rows.first_mut()
+    {
+        *edits = declarations(&workloads);
+    }
     rows
 }
 

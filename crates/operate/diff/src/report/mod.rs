@@ -67,7 +67,7 @@ impl DiffReport<'_> {
         self.edited_lines.as_ref()?.of(change)
     }
 
-    /// The files that declare a new or removed workload. Empty for a spec.
+    /// The files that declare a workload. Empty for a spec.
     fn declaring_files(&self, workload: &str) -> Vec<String> {
         self.diff.declaring_files.get(workload).map_or_default(|files| files.iter().cloned().collect())
     }

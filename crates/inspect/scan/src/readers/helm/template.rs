@@ -113,6 +113,7 @@ pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -
     let documents = text.ok().and_then(|text| Yaml::parse(&MappedText::derived(text, span)).ok());
     let documents: Vec<_> = documents.iter().flatten().map(|document| rendering.fill_in(document)).collect();
     release.unknowns = std::mem::take(&mut rendering.release().unknowns);
+    let read = rendering.read();
     if version > chart.last_known
         && let Some(stated) = &release.version
     {
@@ -123,9 +124,9 @@ pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -
         );
         let unknown = Unknown::new(UnknownScope::Version, stated.span(), reason).help(RENDER_HELP);
         release.unknowns.insert(0, unknown);
+        release.unknowns.extend(unknown_values(&release.values, &read));
     }
 
-    let read = rendering.read();
     let mut values = release.fingerprints(&release.values, |path| is_followed(path, &read));
     // An edit of a range may leave the installed version as it is.
     let is_exact =
@@ -135,6 +136,22 @@ pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -
     let field = documents.iter().find_map(|document| document["metadata"]["strategyField"].as_str());
     values.strategy_field = field.map(str::to_owned);
     (documents, values)
+}
+
+/// For a chart that is newer than our template: the top-level values that the template does not know, and whose names
+/// suggest that they configure the server or its storage.
+fn unknown_values(values: &Yaml, read: &BTreeSet<String>) -> Vec<Unknown> {
+    const WORDS: [&str; 8] = ["args", "auth", "command", "config", "flags", "persist", "storage", "tls"];
+    let is_read = |key: &str| read.iter().any(|path| path.split('.').next() == Some(key));
+    let is_suspect = |key: &str| WORDS.iter().any(|word| key.to_lowercase().contains(word));
+    let keys = values.entries().iter().map(|(key, _)| key).filter(|key| is_suspect(key) && !is_read(key));
+    let unknowns = |key: &MappedText| {
+        let reason =
+            format!("cachewright does not know what this version of its chart does with `{}`", key.as_str());
+        [UnknownScope::AnySetting, UnknownScope::Runtime]
+            .map(|scope| Unknown::new(scope, key.span(), &reason).help(RENDER_HELP))
+    };
+    keys.flat_map(unknowns).collect()
 }
 
 /// Whether an edit of the value at `path` shows as a change of the servers. `read` has the paths that the template has used.
