@@ -1,6 +1,6 @@
 //! Detects a cluster whose clients need a password, while any host can join it over its bus.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use cachewright_diagnostic::{Diagnostic, Fact, Level};
 use cachewright_model::Server;
@@ -22,7 +22,12 @@ fn check(cx: &Context<'_>) {
     let level = if is_ours { Level::Error } else { Level::Warning };
     // The first open link and the bus ports of each cluster.
     let mut clusters = BTreeMap::new();
-    let links = cx.fleet.links_where(|kind| matches!(kind, LinkKind::Cluster));
+    let mut links = cx.fleet.links_where(|kind| matches!(kind, LinkKind::Cluster));
+    // Only the server decides whether its bus is open, so one link from another machine stands for all.
+    let mut seen = HashSet::new();
+    links.retain(|link| {
+        link.route == Route::BetweenMachines && seen.insert(std::ptr::from_ref(link.server.node))
+    });
     // With a TLS port, `plaintext-links` has the same warning.
     let has_no_tls = |link: &Link<'_>| link.server.config.number(TLS_PORT).is_none_or(|port| port == 0);
     for link in links.into_iter().filter(|link| is_open(link) && (is_ours || has_no_tls(link))) {
@@ -52,8 +57,7 @@ fn check(cx: &Context<'_>) {
 fn is_open(link: &Link<'_>) -> bool {
     let server = link.server;
     // In protected mode, `contradictory-settings` reports it. Turning that mode off confirms a firewall.
-    link.route == Route::BetweenMachines
-        && server.config.bool_equals(TLS_CLUSTER, false)
+    server.config.bool_equals(TLS_CLUSTER, false)
         && !server.config.bool_equals(CLUSTER_BUS_PORT_PROTECTED_MODE, true)
         && server.config.span(CLUSTER_BUS_PORT_PROTECTED_MODE).is_none()
         && matches!(authentication(server.set, server.node), Authentication::Required(_))

@@ -81,8 +81,17 @@ impl DirectiveTable {
 
     /// The directive that has this lower-case name or alias in any version, and the name as the catalog has it.
     pub(super) fn find(&'static self, name: &str) -> Option<(&'static Directive, &'static str)> {
-        let mut candidates = self.positions.get(name)?.iter().filter_map(|index| self.get(*index));
-        candidates.find_map(|directive| Some((directive, directive.names().find(|known| *known == name)?)))
+        for index in self.positions.get(name)? {
+            let Some(directive) = self.get(*index) else { continue };
+            // Rules ask this millions of times in a large fleet, and mostly by the main name.
+            if directive.name == name {
+                return Some((directive, directive.name));
+            }
+            if let Some(known) = directive.names().find(|known| *known == name) {
+                return Some((directive, known));
+            }
+        }
+        None
     }
 
     fn get(&'static self, index: usize) -> Option<&'static Directive> {

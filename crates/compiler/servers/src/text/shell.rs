@@ -16,7 +16,7 @@ pub fn quote(word: &str) -> Result<Cow<'_, str>, Unrepresentable> {
     if !word.is_empty() && word.bytes().all(is_bare) {
         return Ok(Cow::Borrowed(word));
     }
-    Ok(Cow::Owned(format!("'{}'", word.replace('\'', r"'\''"))))
+    Ok(Cow::Owned(["'", &word.replace('\'', r"'\''"), "'"].concat()))
 }
 
 /// Quotes untrusted text as one word of a command that is shown to the user. Control characters become `?`.
@@ -29,7 +29,8 @@ pub fn printable_word(text: &str) -> String {
 /// Whether a byte never has a special meaning. `=` does (it makes the first word an assignment), and so does `~`
 /// (home directories).
 fn is_bare(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || b"_-./:,@%+".contains(&byte)
+    byte.is_ascii_alphanumeric()
+        || matches!(byte, b'_' | b'-' | b'.' | b'/' | b':' | b',' | b'@' | b'%' | b'+')
 }
 
 /// Whether a character can be part of a shell variable's name.
