@@ -737,3 +737,33 @@ fn a_global_storage_class_is_a_part_of_the_claims() {
         comment_between("app.yaml", RELEASE, &format!("{RELEASE}    global: {{storageClass: fast}}\n"));
     assert!(comment.contains("volumeClaimTemplates: create the workload again"), "{comment}");
 }
+
+#[test]
+fn any_edit_of_an_unread_workload_of_a_server_is_named() {
+    let old = format!("{WORKLOAD}---\nkind: Deployment\nspec: {{replicas: 2}}\n");
+    let of_server = comment_between("app.tmpl", &old, &old.replace("192Mi", "64Mi"));
+    assert!(of_server.contains("**Not compared:** `app.tmpl`"), "{of_server}");
+    assert_eq!(
+        comment_between("app.tmpl", &old, &old.replace("replicas: 2", "replicas: 3")),
+        "no server changes\n"
+    );
+}
+
+#[test]
+fn a_workload_is_known_by_the_name_that_its_kustomization_gives_it() {
+    let files =
+        [("k/redis.yaml", WORKLOAD), ("k/kustomization.yaml", "resources: [redis.yaml]\nnamePrefix: a-\n")];
+    let moved = comment_for(&files, "sed -i '/namePrefix/d; s/app-redis-master/a-&/; s/192Mi/1Gi/' k/*.yaml");
+    assert!(moved.contains("192Mi → 1Gi") && !moved.contains("no longer declared"), "{moved}");
+    let renamed = comment_for(&files, "sed -i s/a-/b-/ k/kustomization.yaml");
+    assert!(renamed.contains("no longer declared"), "{renamed}");
+}
+
+#[test]
+fn a_workload_of_another_kind_is_new_in_its_own_file() {
+    let deployment = WORKLOAD.replace("StatefulSet", "Deployment");
+    let comment =
+        comment_for(&[("k/a.yaml", &*deployment), ("new", WORKLOAD)], "rm k/a.yaml; mv new k/b.yaml");
+    assert!(comment.contains("of `k/a.yaml`: no longer declared"), "{comment}");
+    assert!(comment.contains("- `k/b.yaml`: `app-redis-master` on"), "{comment}");
+}

@@ -102,8 +102,10 @@ pub struct Diff<'m> {
     pub new_servers: Vec<NewServers>,
     /// Without a spec: the service, workload, unit or file that declares each node, by its deployment and its name.
     pub workloads: BTreeMap<String, BTreeMap<NodeId, String>>,
-    /// Without a spec: the files that declare each workload, or that did if it is removed.
+    /// Without a spec: the files that declare each workload.
     pub declaring_files: BTreeMap<String, BTreeSet<String>>,
+    /// The same for the workloads that are no longer declared.
+    pub former_files: BTreeMap<String, BTreeSet<String>>,
 }
 
 #[derive(Debug)]

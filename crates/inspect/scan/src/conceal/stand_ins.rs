@@ -161,6 +161,8 @@ impl StandIns {
             namespace,
             // It keeps its marks.
             project: _,
+            // It is only compared.
+            workload_name: _,
             // No text from the input.
             workload: _,
             replicas: _,

@@ -184,7 +184,7 @@ impl Environment {
                     // A file that moves to another namespace is still compared, and its servers are then told apart.
                     let identity = server
                         .platform_identity()
-                        .map_or_default(|identity| format!("{:?}", identity.without_namespace()));
+                        .map_or_default(|identity| format!("{:?}", identity.without_names()));
                     Some(format!("{}/{} {identity}", project.display(), server.path().file_name()?.display()))
                 });
                 servers.chain(caches).collect()

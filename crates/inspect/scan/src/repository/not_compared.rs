@@ -1,5 +1,5 @@
 //! Finds the changed files that a review names as not compared: configuration files whose path or changed lines name an
-//! engine, unless the comparison of the servers covers those lines.
+//! engine, or that run one, unless the comparison of the servers covers those lines.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use super::{Content, Environment};
 use crate::discover::{UnreadFile, UnreadReason};
 use crate::glance::{extension, file_name};
 use crate::loader::strays;
-use crate::unsupported::names_server;
+use crate::unsupported::{is_server_at, names_server};
 use crate::{InputFormat, Stack};
 
 /// The formats in which infrastructure is described. Programs only name their client library.
@@ -90,11 +90,7 @@ pub(super) fn has_uncompared_edit(file: &Path, old: &Revision<'_>, new: &Revisio
     // Any variable of a Terraform module with a cache may be for that cache.
     let has_variables = new.environments.iter().any(|environment| environment.has_variable_file(file));
     let is_about_server = has_variables || names_server(&file.to_string_lossy());
-    let [before, after] = [old, new].map(|revision| {
-        let mut lines = revision.uncompared_lines(file);
-        lines.retain(|line| is_about_server || names_server(line));
-        lines
-    });
+    let [before, after] = [old, new].map(|revision| revision.uncompared_lines(file, is_about_server));
     before != after
 }
 
@@ -128,8 +124,9 @@ impl Revision<'_> {
             })
     }
 
-    /// The lines of a file that no comparison covers, without comments. Empty if the file does not exist.
-    fn uncompared_lines(&self, file: &Path) -> Vec<String> {
+    /// The lines of a file that no comparison covers, without comments. Unless the file `is_about_server`, only those that
+    /// name one, or whose YAML document runs one. Empty if the file does not exist.
+    fn uncompared_lines(&self, file: &Path, is_about_server: bool) -> Vec<String> {
         let text = self.reader.peek(file);
         // The readers of Terraform, scripts and kustomizations skip much of what they see.
         let is_read = extension(file) != "sh"
@@ -138,7 +135,11 @@ impl Revision<'_> {
                 environment.format != Some(InputFormat::Managed) && environment.has_file(file)
             });
         let documents = text.split("\n---").filter(|document| !is_read || has_uncompared_kind(document));
-        documents.flat_map(code_lines).map(str::to_owned).collect()
+        let relevant_lines = |document| {
+            let is_relevant = is_about_server || code_lines(document).any(|line| is_server_at(line, "image"));
+            code_lines(document).filter(move |line| is_relevant || names_server(line))
+        };
+        documents.flat_map(relevant_lines).map(str::to_owned).collect()
     }
 }
 

@@ -12,6 +12,8 @@ pub struct PlatformIdentity<'s> {
     platform: Platform,
     namespace: Option<&'s str>,
     kind: Option<Kind>,
+    /// The name of a workload that is written out. That of a chart depends on how it is installed.
+    name: Option<&'s str>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,17 +22,22 @@ enum Kind {
     OperatorResource,
 }
 
-impl PlatformIdentity<'_> {
-    /// The same in any namespace.
+impl<'s> PlatformIdentity<'s> {
+    pub fn workload_name(self) -> Option<&'s str> {
+        self.name
+    }
+
+    /// The same in any namespace, and under any name.
     #[must_use]
-    pub fn without_namespace(self) -> Self {
-        PlatformIdentity { namespace: None, ..self }
+    pub fn without_names(self) -> Self {
+        PlatformIdentity { namespace: None, name: None, ..self }
     }
 
     /// Whether no stated field differs.
     pub fn may_equal(self, other: Self) -> bool {
         self.platform == other.platform
             && self.namespace.zip(other.namespace).is_none_or(|(own, theirs)| own == theirs)
+            && self.name.zip(other.name).is_none_or(|(own, theirs)| own == theirs)
             && self.kind.zip(other.kind).is_none_or(|(own, theirs)| own == theirs)
     }
 }
@@ -46,6 +53,7 @@ impl ExistingServer {
             _ => placement.workload.map(|workload| Kind::Workload(workload.value)),
         };
         let namespace = placement.namespace.as_deref().filter(|_| !placement.is_namespace_assumed);
-        Some(PlatformIdentity { platform: runtime.platform, namespace, kind })
+        let name = placement.workload_name.as_deref().filter(|_| runtime.values.is_none());
+        Some(PlatformIdentity { platform: runtime.platform, namespace, kind, name })
     }
 }

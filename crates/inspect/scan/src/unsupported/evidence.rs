@@ -142,7 +142,7 @@ fn is_tool(text: &str) -> bool {
 }
 
 /// Whether a YAML line has this key, and names a server.
-fn is_server_at(line: &str, key: &str) -> bool {
+pub(crate) fn is_server_at(line: &str, key: &str) -> bool {
     yaml_key(line) == Some(key) && mentions_server(line) && !is_tool(line)
 }
 

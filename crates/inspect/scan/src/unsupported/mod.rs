@@ -7,7 +7,7 @@ use std::path::Path;
 use cachewright_model::spec::secrets::mentions_secret;
 use cachewright_servers::text::{code_lines, shell};
 
-pub(crate) use self::evidence::names_server;
+pub(crate) use self::evidence::{is_server_at, names_server};
 use crate::config_kind::is_directive;
 use crate::glance::{extension, file_name, first_word, head_lines, indentation, yaml_key};
 

@@ -52,7 +52,9 @@ pub(super) fn add_runtime_changes(
     if old_runtime.is_managed == new_runtime.is_managed {
         let [old_kind, new_kind] =
             [&old_runtime, &new_runtime].map(|runtime| runtime.placement.workload.map(|kind| kind.value));
-        let is_same_workload = old_kind == new_kind && old.server.path() == new.server.path();
+        let is_same_workload = old_kind == new_kind
+            && (old.server.path() == new.server.path()
+                || new_runtime.placement.workload_name.is_some() && !new.is_modeled());
         changes.extend(keys::runtime_changes(&old_runtime, &new_runtime, is_same_workload, is_explained));
     }
     // Any other reason for a restart tells the reader more.

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::{Change, Subject};
 use cachewright_model::runtime::Workload;
-use cachewright_model::{AnyNode, NodeId, Topology};
+use cachewright_model::{AnyNode, Topology};
 use cachewright_scan::ConfigKind;
 use cachewright_scan::existing::{Fleet, FleetMember};
 use cachewright_servers::catalog::Release;
@@ -54,14 +54,9 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
         .collect();
     let kept_deployments = pairs.remaining_groups();
     let added: Vec<Side<'m>> = pairs.added.iter().map(|node| Side::new(new, node)).collect();
-    let of_removed = pairs.removed.iter().map(|node| (old, *node));
-    let all = of_removed.chain(AnyNode::all(&new.model).map(|node| (new, node)));
-    let mut workloads: BTreeMap<String, BTreeMap<NodeId, String>> = BTreeMap::new();
-    let mut declaring_files: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for side in all.map(|(fleet, node)| Side::new(fleet, &node)) {
-        workloads.entry(side.node.group_dir()).or_default().insert(side.node.id().clone(), side.workload());
-        declaring_files.entry(side.workload()).or_default().insert(side.declaring_file().to_owned());
-    }
+    let removed: Vec<Side<'m>> = pairs.removed.iter().map(|node| Side::new(old, node)).collect();
+    let declared: Vec<Side<'m>> = AnyNode::all(&new.model).map(|node| Side::new(new, &node)).collect();
+
     let mut diff = Diff::from_pairs(pairs, &|old_node, node| {
         // A replica keeps its primary if its old primary and its new one were paired with each other.
         let upstreams = old.member(old_node).upstream.zip(new.member(node).upstream);
@@ -97,8 +92,14 @@ pub(crate) fn diff_existing<'m>(old: &'m Fleet, new: &'m Fleet, release: Option<
     diff.deployments.extend(value_changes([old, new], &matched, &diff.nodes));
 
     adapt_removals(old, &mut diff.nodes, &kept_deployments, &added, release);
-    diff.workloads = workloads;
-    diff.declaring_files = declaring_files;
+    for side in removed.iter().chain(&declared) {
+        diff.workloads
+            .entry(side.node.group_dir())
+            .or_default()
+            .insert(side.node.id().clone(), side.workload());
+    }
+    diff.declaring_files = files_by_workload(&declared);
+    diff.former_files = files_by_workload(&removed);
     diff.deployments.extend(deployment_changes.into_iter().map(|((name, _), change)| (name, change)));
     diff.deployments.extend(super::caches::changes(&old.stack, &new.stack, &mut diff.new_servers));
     diff.deployments.sort_by(|a, b| a.0.cmp(&b.0));
@@ -120,6 +121,15 @@ fn shows_roles(fleet: &Fleet) -> bool {
             ConfigKind::Memcached | ConfigKind::Acl => true,
         }
     })
+}
+
+fn files_by_workload(servers: &[Side<'_>]) -> BTreeMap<String, BTreeSet<String>> {
+    let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    // All copies of a workload have the same files.
+    for side in servers.iter().filter(|side| side.ordinal == 0) {
+        all.entry(side.workload()).or_default().extend(side.declaring_files().into_iter().map(str::to_owned));
+    }
+    all
 }
 
 /// Finds the deployments that get another topology, or can only be compared in part. As for a spec, that is reported once

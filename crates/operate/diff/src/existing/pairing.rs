@@ -53,6 +53,16 @@ pub(super) fn pair_nodes<'m>(old: &'m Fleet, new: &'m Fleet) -> NodePairs<'m> {
     for depth in (1..=max_location_depth(old).max(max_location_depth(new))).rev() {
         match_by(&|model, node| Some(side(model, node).identity(depth)));
     }
+    // A workload stays the same if its container is renamed, or a prefix moves from its kustomization into its name.
+    match_by(&|model, node| {
+        let side = side(model, node);
+        Some(format!(
+            "{} {:?} {}",
+            side.server.platform_identity()?.workload_name()?,
+            node.kind(),
+            side.ordinal
+        ))
+    });
     // A file or a unit has no name on a platform. It is the same server if it states the same address, or if each input
     // has only one.
     match_by(&|model, node| {

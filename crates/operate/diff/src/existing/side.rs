@@ -4,7 +4,7 @@
 //! *modeled* server is our model of such a container. Its labels, volume names and paths are made up.
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cachewright_change::{Change, Subject};
@@ -304,11 +304,15 @@ impl<'m> Side<'m> {
         if self.container().is_none() {
             return self.server.path().to_owned();
         }
-        PathBuf::from(self.declaring_file()).join(self.namespace()).join(self.server.path())
+        let file = self.sources().locate(self.server.declaration.span).file;
+        PathBuf::from(file).join(self.namespace()).join(self.server.path())
     }
 
-    pub(super) fn declaring_file(&self) -> &str {
-        self.sources().locate(self.server.declaration.span).file
+    /// The file with its declaration, and for a chart those with its values.
+    pub(super) fn declaring_files(&self) -> BTreeSet<&str> {
+        let values = self.values().into_iter().flat_map(|values| values.read.paths()).map(|(_, span)| span);
+        let spans = values.chain([self.server.declaration.span]);
+        spans.map(|span| &*self.sources().get(self.sources().resolve(span).source).name).collect()
     }
 
     /// The last `depth` parts of its location, but at least the whole name of a container, and which copy it is.

@@ -314,7 +314,7 @@ fn place(deployment: Option<&str>, environments: &[String]) -> String {
     let names = first_of(environments, MAX_NAMES);
     match deployment.map(code) {
         // A finding is listed under its file, which may be that of an environment too.
-        Some(file) if environments.contains(&file) => file,
+        Some(file) if environments.iter().any(|name| name.starts_with(&file)) => file,
         Some(deployment) => format!("{deployment} of {names}"),
         None => names,
     }
@@ -385,7 +385,7 @@ fn concerns(report: &DiffReport<'_>) -> BTreeMap<(String, Concern), BTreeSet<Str
                                 &server,
                                 kind,
                                 &format!("no longer declared: {warning}"),
-                                &report.declaring_files(&server),
+                                &report.former_files(&server),
                             );
                         } else {
                             let (subjects, files) =
@@ -469,7 +469,9 @@ fn list(
     let mut names: BTreeMap<String, Vec<Source>> = BTreeMap::new();
     for (index, environment) in environments.iter().enumerate() {
         for (line, mut files) in environment.changes.iter().flat_map(&lines) {
-            files.retain(|file| environment.edited_files.contains(file));
+            if files.iter().any(|file| environment.edited_files.contains(file)) {
+                files.retain(|file| environment.edited_files.contains(file));
+            }
             names.entry(line).or_default().push((index, files));
         }
     }

@@ -59,9 +59,7 @@ pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
     let mut rows = Vec::new();
     let mut other_keys = Vec::new();
     let mut workloads = Vec::new();
-    let declarations = |workloads: &[String]| -> Edits {
-        workloads.iter().flat_map(|name| report.declaring_files(name)).map(|file| (file, None)).collect()
-    };
+
     for (name, section) in sections(report) {
         let has_only_files = section
             .groups
@@ -90,7 +88,9 @@ pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
                     let _ = write!(cell, " ({})", text(note));
                 }
                 let edits = match change.subject {
-                    Subject::Server => declarations(&report.subjects(&name, &group)),
+                    Subject::Server => whole_files(
+                        report.subjects(&name, &group).iter().flat_map(|name| report.former_files(name)),
+                    ),
                     _ => report.edit_of(change).into_iter().collect(),
                 };
                 rows.push((Row { server: server.clone(), change: cell, cost: cost(change) }, edits));
@@ -104,9 +104,13 @@ pub(super) fn rows(report: &DiffReport<'_>) -> Vec<(Row, Edits)> {
     if rows.iter().all(|(_, edits)| edits.is_empty())
         && let Some((_, edits)) = rows.first_mut()
     {
-        *edits = declarations(&workloads);
+        *edits = whole_files(workloads.iter().flat_map(|name| report.declaring_files(name)));
     }
     rows
+}
+
+fn whole_files(files: impl Iterator<Item = String>) -> Edits {
+    files.map(|file| (file, None)).collect()
 }
 
 /// What a group of changes of the deployment `name` applies to. Its nodes are named if the others stay as they are.

@@ -69,7 +69,12 @@ impl DiffReport<'_> {
 
     /// The files that declare a workload. Empty for a spec.
     fn declaring_files(&self, workload: &str) -> Vec<String> {
-        self.diff.declaring_files.get(workload).map_or_default(|files| files.iter().cloned().collect())
+        self.diff.declaring_files.get(workload).into_iter().flatten().cloned().collect()
+    }
+
+    /// The files that declared a workload that is removed. Empty for a spec.
+    fn former_files(&self, workload: &str) -> Vec<String> {
+        self.diff.former_files.get(workload).into_iter().flatten().cloned().collect()
     }
 
     /// What changes with a group of changes of the deployment `name`: without a spec, the workloads of its nodes.

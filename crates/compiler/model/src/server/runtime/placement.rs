@@ -10,6 +10,8 @@ pub struct Placement {
     pub replicas: Option<Spanned<u32>>,
     /// The number of shards in the cluster that an operator forms.
     pub shards: Option<u32>,
+    /// The name that its workload has in the cluster, with the prefix and suffix of a kustomization.
+    pub workload_name: Option<String>,
     /// The Kubernetes namespace.
     pub namespace: Option<String>,
     /// Whether the input names no namespace, so that it is chosen at installation.

@@ -160,6 +160,13 @@ impl Kustomization {
         self.yaml["namespace"].as_str()
     }
 
+    /// The name that a resource gets in the cluster.
+    pub(super) fn deployed_name(&self, name: &str) -> String {
+        let [prefix, suffix] =
+            ["namePrefix", "nameSuffix"].map(|key| self.yaml[key].as_str().unwrap_or_default());
+        [prefix, name, suffix].concat()
+    }
+
     /// The generated `ConfigMap`s whose keys are all known.
     pub(super) fn config_maps(&self) -> Vec<Resource> {
         let generators = self.yaml["configMapGenerator"].items();

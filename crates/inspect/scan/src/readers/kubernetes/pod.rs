@@ -123,6 +123,8 @@ impl<'a> Pod<'a> {
             container.addresses = self.addresses(&services);
             container.runtime.placement.namespace = Some(self.workload.namespace_or_default().to_owned());
             container.runtime.placement.is_namespace_assumed = self.workload.namespace.is_none();
+            container.runtime.placement.workload_name =
+                Some(self.manifests.kustomization.deployed_name(&self.workload.name));
             container.runtime.network.services = self.service_addresses(yaml, &services);
             container.runtime.network.has_only_shared_addresses = self.has_only_shared_addresses(&services);
             container.runtime.network.ports = self.published_ports(yaml, &services);
