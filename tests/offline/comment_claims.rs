@@ -767,3 +767,34 @@ fn a_workload_of_another_kind_is_new_in_its_own_file() {
     assert!(comment.contains("of `k/a.yaml`: no longer declared"), "{comment}");
     assert!(comment.contains("- `k/b.yaml`: `app-redis-master` on"), "{comment}");
 }
+
+#[test]
+fn a_file_that_an_image_copies_is_read_in_the_base_too() {
+    let dockerfile =
+        "FROM redis:7.2.4\nCOPY redis.conf /home/\nCMD [\"redis-server\", \"/home/redis.conf\"]\n";
+    let files = [
+        ("compose.yaml", "services: {a: {build: r}}\n"),
+        ("r/Dockerfile", dockerfile),
+        ("r/redis.conf", "maxmemory 1gb\n"),
+    ];
+    let comment = comment_for(&files, "sed -i s/1gb/2gb/ r/redis.conf");
+    assert!(comment.contains("1gb → 2gb") && !comment.contains("compared"), "{comment}");
+}
+
+#[test]
+fn a_limit_that_was_not_read_is_not_called_none() {
+    let comment = comment_between("app.yaml", WORKLOAD, &WORKLOAD.replace("192Mi", "1GiB"));
+    assert!(comment.contains("192Mi → (not a size)"), "{comment}");
+
+    let [old, new] = ["'>=10.0.0'", "'>=16.1.1 <17.0.0'"].map(|range| RELEASE.replace("22.0.1", range));
+    let comment = comment_between("app.yaml", &old, &new);
+    assert!(comment.contains("chart version") && !comment.contains("memory limit"), "{comment}");
+}
+
+#[test]
+fn each_new_or_deleted_file_of_a_directory_is_named_by_itself() {
+    let files =
+        [("redis/a.conf", "port 7001\nmaxmemory 1gb\n"), ("redis/b.conf", "port 7002\nmaxmemory 1gb\n")];
+    let comment = comment_for(&files, "rm redis/*");
+    assert!(comment.contains("in `redis/a.conf`, `redis/b.conf`: no longer declared"), "{comment}");
+}

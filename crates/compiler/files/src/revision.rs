@@ -116,7 +116,8 @@ impl GitTree {
     }
 
     pub(super) fn list(&self, dir: &Path) -> Result<Vec<String>, FileError> {
-        let files = self.blobs.keys().filter_map(|path| path.strip_prefix(dir).ok());
+        let files =
+            self.blobs.keys().filter(|path| *path != dir).filter_map(|path| path.strip_prefix(dir).ok());
         let files: Vec<String> = files.map(|path| path.to_string_lossy().into_owned()).collect();
         if files.is_empty() { Err(not_in_revision()) } else { Ok(files) }
     }

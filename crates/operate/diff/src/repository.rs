@@ -179,8 +179,9 @@ fn compare_pair(
     | EnvironmentPair::Kept { new: environment, .. }) = &pair;
     let format = environment.format;
     let edited_files = match &pair {
-        EnvironmentPair::Kept { old, new } if format.is_some() => new.files_edited_since(old, changed),
-        _ => Vec::new(),
+        _ if format.is_none() => Vec::new(),
+        EnvironmentPair::Kept { old, new } => new.files_edited_since(Some(old), changed),
+        EnvironmentPair::New(only) | EnvironmentPair::Deleted(only) => only.files_edited_since(None, changed),
     };
     let (path, status, old, new) = match pair {
         EnvironmentPair::New(new) => (new.name(), Status::New, None, Some(new.content)),

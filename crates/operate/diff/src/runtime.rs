@@ -44,6 +44,8 @@ enum RuntimeValue<'a> {
     /// The name of a Secret, or of a key in one.
     Name(&'a str),
     Limit(u64),
+    /// A limit that is not a size.
+    UnreadLimit,
     Port {
         scope: PortScope,
         published: Option<u16>,
@@ -105,7 +107,8 @@ impl RuntimePart {
         let old_entries = self.entries(old_runtime);
         let new_entries = self.entries(new_runtime);
         let is_same = has_all(&old_entries, &new_entries) && has_all(&new_entries, &old_entries);
-        if is_same || is_known(old_runtime) != is_known(new_runtime) {
+        let is_guessed = matches!(self, Self::MemoryLimit) && has_guessed_limits([old_runtime, new_runtime]);
+        if is_same || is_guessed || is_known(old_runtime) != is_known(new_runtime) {
             return None;
         }
 
@@ -135,6 +138,9 @@ impl RuntimePart {
     /// The risks of a change of this part.
     fn harms(self, old: &Runtime, new: &Runtime) -> Vec<Harm> {
         match self {
+            Self::MemoryLimit if old.limits.unread_memory.or(new.limits.unread_memory).is_some() => {
+                vec![Harm::UnknownValue]
+            }
             Self::MemoryLimit if is_lowered(old.limits.memory, new.limits.memory) => vec![Harm::LessMemory],
             // The default depends on the host, so a first limit is not known to be lower.
             Self::OpenFilesLimit
@@ -165,13 +171,17 @@ impl RuntimePart {
     }
 
     fn entries(self, runtime: &Runtime) -> Vec<Entry<'_>> {
-        use RuntimeValue::{Enabled, Limit, Name, Network, Port};
+        use RuntimeValue::{Enabled, Limit, Name, Network, Port, UnreadLimit};
 
         let mounts = |storage| runtime.files.mounts.iter().filter(move |mount| mount.storage == storage);
         let is_for_data = |mount: &&Mount| !mount.is_single_file && !mount.is_read_only;
         match self {
             Self::MemoryLimit => {
-                runtime.limits.memory.iter().map(|limit| Entry::new(Limit(limit.value), limit.span)).collect()
+                let known = runtime.limits.memory.map(|limit| Entry::new(Limit(limit.value), limit.span));
+                known
+                    .into_iter()
+                    .chain(runtime.limits.unread_memory.map(|span| Entry::new(UnreadLimit, span)))
+                    .collect()
             }
             Self::OpenFilesLimit => runtime
                 .limits
@@ -234,6 +244,14 @@ fn has_unknown_source(runtime: &Runtime) -> bool {
     sources.any(|source| source.has(Provenance::Unknown))
 }
 
+/// Whether neither side writes a memory limit, and the default of a chart is not known on one of them.
+fn has_guessed_limits(sides: [&Runtime; 2]) -> bool {
+    let is_default = |side: &&Runtime| side.limits.memory.is_none() || side.limits.memory_field.is_some();
+    let is_guess = |side: &&Runtime| side.values.as_ref().is_some_and(|values| !values.has_known_defaults);
+    sides.iter().all(|side| is_default(side) && side.limits.unread_memory.is_none())
+        && sides.iter().any(is_guess)
+}
+
 /// Whether a limit is new, or lower than before.
 fn is_lowered(old: Option<Spanned<u64>>, new: Option<Spanned<u64>>) -> bool {
     new.is_some_and(|new| old.is_none_or(|old| new.value < old.value))
@@ -285,6 +303,7 @@ impl RuntimeValue<'_> {
         match self {
             RuntimeValue::Name(name) => (*name).to_owned(),
             RuntimeValue::Limit(bytes) => quantity(*bytes),
+            RuntimeValue::UnreadLimit => "(not a size)".to_owned(),
             RuntimeValue::Port { scope, published, target, .. } => port_text(*scope, *published, *target),
             RuntimeValue::Network(NetworkMode::Host) => "host".to_owned(),
             RuntimeValue::Network(_) | RuntimeValue::Enabled => "set".to_owned(),

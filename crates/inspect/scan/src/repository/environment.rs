@@ -70,8 +70,12 @@ impl Environment {
 
     /// Those of the `changed` files that it reads now, or did in an earlier state. If some of them name an engine, only those: a directory of
     /// manifests also has the files of other programs.
-    pub fn files_edited_since(&self, old: &Environment, changed: &[PathBuf]) -> Vec<String> {
-        let [old, new] = [old, self].map(|side| {
+    pub fn files_edited_since<'e>(
+        &'e self,
+        old: Option<&'e Environment>,
+        changed: &[PathBuf],
+    ) -> Vec<String> {
+        let files_of = |side: &'e Environment| {
             let files = side.sources().iter().filter(|source| !source.is_mapped());
             let files = files.map(|source| (source.name.clone(), source.text.as_bytes()));
             let variables = side
@@ -79,7 +83,8 @@ impl Environment {
                 .iter()
                 .filter_map(|(path, bytes)| Some((path.display().to_string(), bytes.as_deref()?)));
             files.chain(variables).collect::<BTreeSet<_>>()
-        });
+        };
+        let (old, new) = (old.map_or_default(files_of), files_of(self));
         let mut edited: Vec<_> = old.symmetric_difference(&new).collect();
         // An edit can make a server read a file, or stop reading it, without touching that file.
         edited.retain(|(name, _)| changed.binary_search(&name.into()).is_ok());

@@ -8,8 +8,8 @@ use cachewright_model::users::DEFAULT_USER;
 use cachewright_scan::ConfigKind;
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
-    ACLFILE, MAXMEMORY, MAXMEMORY_POLICY, PROTECTED_MODE, REPLICA_ANNOUNCE_IP, REPLICAOF, TLS_CA_CERT_FILE,
-    TLS_CERT_FILE, TLS_KEY_FILE,
+    ACLFILE, INCLUDE, MAXMEMORY, MAXMEMORY_POLICY, PROTECTED_MODE, REPLICA_ANNOUNCE_IP, REPLICAOF,
+    TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
 };
 
 use super::container::{add_runtime_changes, address_change};
@@ -20,8 +20,8 @@ use super::versions::adapt_to_versions;
 use crate::ServerPair;
 
 /// The settings whose values the model of a chart makes up.
-const MADE_UP_SETTINGS: [&str; 5] =
-    [ACLFILE, REPLICA_ANNOUNCE_IP, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE];
+const MADE_UP_SETTINGS: [&str; 6] =
+    [ACLFILE, INCLUDE, REPLICA_ANNOUNCE_IP, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE];
 
 /// All changes of one server: first those of its configuration, corrected for what is only assumed, then those of its
 /// container or unit, and last what the resulting restart means for its data.

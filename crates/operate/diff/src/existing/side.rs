@@ -202,6 +202,9 @@ impl<'m> Side<'m> {
     fn may_listen_on(&self, port: u16) -> bool {
         match self.server.endpoint(self.config).ports {
             Some(ports) => ports.contains(&port),
+            None if self.server.kind == ConfigKind::Memcached && !self.server.may_set_unseen(PORT) => {
+                port == self.node.node.port
+            }
             None => port == self.node.node.port || !DEFAULT_PORTS.contains(&port),
         }
     }

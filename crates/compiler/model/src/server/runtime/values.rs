@@ -13,6 +13,8 @@ pub struct Values {
     pub is_resource: bool,
     /// Whether the release has one exact chart version, and the chart replaces its pods whenever that changes.
     pub restarts_on_bump: bool,
+    /// Whether the release has one exact chart version, and our model has the defaults of that version.
+    pub has_known_defaults: bool,
     /// Whether the chart is known to replace its pods whenever their configuration file changes.
     pub restarts_on_config: bool,
     /// The value that sets the type of the `strategy` of the chart's Deployment.

@@ -132,6 +132,7 @@ pub(in crate::readers) fn render(chart: &'static Chart, release: &mut Release) -
     let is_exact =
         release.version.as_ref().is_some_and(|text| text.trim_start_matches('v') == version.to_string());
     values.restarts_on_bump = chart.restarts_on_bump && is_exact;
+    values.has_known_defaults = is_exact && version <= chart.last_known;
     values.restarts_on_config = chart.checksum_since.is_some_and(|since| version >= since);
     let field = documents.iter().find_map(|document| document["metadata"]["strategyField"].as_str());
     values.strategy_field = field.map(str::to_owned);

@@ -158,6 +158,7 @@ pub(super) fn with_limits(resources: &Yaml) -> Runtime {
         platform: cachewright_platforms::kubernetes::platform(),
         limits: Limits {
             memory: millibytes.map(|value| Spanned::new(value.div_ceil(1000), limit.span)),
+            unread_memory: limit.as_str().filter(|text| milli_units(text).is_none()).map(|_| limit.span),
             memory_field: field.map(|field| field.as_str().to_owned()),
             ..Limits::default()
         },
