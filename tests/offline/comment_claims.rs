@@ -542,6 +542,11 @@ fn ports_addresses_and_passwords_are_judged_together() {
         ("requirepass a\nprotected-mode yes", "requirepass a\nprotected-mode no", None),
         ("protected-mode yes", "protected-mode no", Some("**exposure**")),
         (
+            "user default off nopass\nprotected-mode no",
+            "user default off nopass\nprotected-mode yes",
+            Some("**lockout**"),
+        ),
+        (
             "port 0\nunixsocket /run/a\nunixsocketperm 700",
             "port 0\nunixsocket /run/a\nunixsocketperm 777",
             Some("**exposure**"),
@@ -640,6 +645,8 @@ fn protected_mode_is_no_risk_if_the_same_edit_sets_a_password() {
             comment.contains("requirepass: clients") && !comment.contains("protected-mode:"),
             "{comment}"
         );
+        let row = |name| comment.find(&format!("| `{name}`")).expect(&comment);
+        assert!(row("requirepass") < row("protected-mode"), "{comment}");
     }
 }
 

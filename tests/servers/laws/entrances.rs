@@ -27,8 +27,14 @@ kill -9 $!
 fn a_server_admits_the_clients_of_its_entrances_as_root() {
     let binds = ["", "bind 127.0.0.1", "bind 0.0.0.0", "bind 192.0.2.1", "port 0"];
     let protections = ["protected-mode yes", "protected-mode no"];
-    let logins =
-        ["", "requirepass word", "user default on nopass ~* +@all", "user default on >word ~* +@all"];
+    let logins = [
+        "",
+        "requirepass word",
+        "user default on nopass ~* +@all",
+        "user default on >word ~* +@all",
+        "user default off",
+        "user default off nopass",
+    ];
     for server in Servers::far_apart().into_iter().filter(|server| server.engine.is_redis_like()) {
         let release = Release {
             engine: server.catalog_engine(),
@@ -54,10 +60,7 @@ fn a_server_admits_the_clients_of_its_entrances_as_root() {
                 replies.iter().map(|reply| *reply == "PONG" || reply.starts_with("NOAUTH")).collect();
             let context = format!("{release}\n{text}{}", run.combined_output());
             assert_eq!(admitted, [entrances.admits_local_users, entrances.admits_other_hosts()], "{context}");
-            assert!(
-                !admitted.contains(&true) || run.out.contains("NOAUTH") == entrances.needs_login,
-                "{context}"
-            );
+            assert!(!entrances.ignores_protected_mode || !run.out.contains("DENIED"), "{context}");
         }
     }
 }

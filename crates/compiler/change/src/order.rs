@@ -47,8 +47,17 @@ pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old
         changes.push(Change { hazard: items.hazard().or(change.hazard.clone()), ..change });
     }
 
+    // Protected mode stays on until a new password takes its place.
+    let ends_with_login = new.default_user_has_nopass() == Some(false);
     changes.sort_by_key(|change| {
-        (change.subject == Subject::Files, change.needs_restart(), apply_rank(change), change.subject.clone())
+        let is_last = ends_with_login && change.is_setting(PROTECTED_MODE);
+        (
+            change.subject == Subject::Files,
+            change.needs_restart(),
+            is_last,
+            apply_rank(change),
+            change.subject.clone(),
+        )
     });
 }
 

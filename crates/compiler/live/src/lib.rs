@@ -2,7 +2,7 @@
 //!
 //! This crate connects, logs in and parses replies. It does not evaluate them: `cachewright-change` compares
 //! them with a spec, and `cachewright-analyze` looks for problems. Observing a server never changes it. Only
-//! [`learn`], [`start_hot_key_tracking`] and the commands that a caller sends through a client can.
+//! [`start_hot_key_tracking`] and the commands that a caller sends through a client can.
 //!
 //! # Reading a server
 //!
@@ -34,7 +34,6 @@
 //! - [`backups`]: runs restic, and reads its list of backups. `backup_status`: what the servers know about them.
 //! - `temp_server`: a throwaway server on this machine.
 //! - [`api`]: the HTTP API of a managed service.
-//! - [`learn`]: probes a server or its binary for facts that the catalog lacks.
 //! - [`advice`]: what to do about a node that could not be checked.
 //!
 //! # Example

@@ -55,7 +55,7 @@
 //! | `backup`, `client` | the variables and the schedule of backup.sh; how scripts connect to a server |
 //! | `proxy` | what keeps a proxy from working |
 //! | `backend`, `reader` | the traits, and the list of platforms |
-//! | `terraform`, [`yaml`] | parsers for readers, whose values know where they were written |
+//! | `terraform` | a parser for readers, whose values know where they were written |
 //! | `render`, `check`, `commands` | rendering, checking and applying, across all platforms of a model |
 
 mod backend;

@@ -61,7 +61,7 @@ pub enum ReadError {
     Unavailable(String),
 }
 
-/// Loads the files of one [`Stack`], each of them once.
+/// Loads the files of one [`Stack`](crate::Stack), each of them once.
 pub struct Loader<'a> {
     pub files: &'a dyn RepositoryFiles,
     pub sources: Sources,
@@ -73,7 +73,7 @@ pub struct Loader<'a> {
     pub(super) client_changes: ClientChanges,
     /// Whether an env file, a password file or a Secret was read.
     pub(super) has_confidential_input: bool,
-    /// See [`Stack::is_cut_short`].
+    /// See [`crate::Stack::is_cut_short`].
     pub(super) is_cut_short: bool,
     loaded: BTreeMap<PathBuf, MappedText>,
 }

@@ -174,9 +174,11 @@ fn no_dangerous_commands_are_suggested() {
 
     let run = fixture.drift(&[]);
     assert_eq!(run.code, Some(1), "{}", run.out);
-    // The numbers show that the limits do no harm, and events are no data. The other commands are left out.
+    // The numbers show that the limits do no harm, events are no data, and protected mode refuses nobody while there is a
+    // password. The other commands are left out.
     for (name, _) in changes {
-        let is_harmless = name.starts_with("max") || name == "notify-keyspace-events";
+        let is_harmless =
+            name.starts_with("max") || ["notify-keyspace-events", "protected-mode"].contains(&name);
         assert_eq!(run.out.contains(&format!("CONFIG SET {name} ")), is_harmless, "{name}: {}", run.out);
     }
     // The only command before "then run:" is the one that lists the clients that would be disconnected.

@@ -1,8 +1,9 @@
 //! Detects TLS setups that cannot work: missing certificates, a build without TLS, or peers that disagree.
 //!
-//! There are two groups of checks. [`check_link`] is for existing servers, whose files name the addresses of their
+//! There are three groups of checks. [`check_link`] is for existing servers, whose files name the addresses of their
 //! peers. A [`Link`] is a connection that one server or sentinel (its `client`) opens to another (its `server`).
-//! [`check_deployments`] checks the settings of each deployment, and the `tls` table from which a spec derives them.
+//! [`check_sets`] checks the settings of each set of servers, and [`check_spec`] the `tls` table from which a spec derives
+//! them.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What a spec declares, once it is lowered: the [`Model`](crate::Model) and its deployments. A deployment is a set of
+//! What a spec declares, once it is lowered: the [`Model`] and its deployments. A deployment is a set of
 //! servers, with what only a spec knows about it, such as its backups and keyspaces.
 
 mod any_node;

@@ -5,7 +5,7 @@ use cachewright_diagnostic::Spanned;
 use crate::peers::is_loopback;
 use crate::spec::{HostSpec, Platform};
 
-/// A host, by its index in [`Model::hosts`].
+/// A host, by its index in the hosts of its model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostId(pub usize);
 

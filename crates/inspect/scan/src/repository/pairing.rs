@@ -7,7 +7,8 @@ use cachewright_files::ConfinedReader;
 use super::environment::Environment;
 use crate::InputFormat;
 
-/// An environment in the base revision (`old`) and in the working tree (`new`). Both sides have the same kind of [`Content`].
+/// An environment in the base revision (`old`) and in the working tree (`new`). Both sides have the same kind of
+/// [`Content`](super::Content).
 pub enum EnvironmentPair {
     New(Environment),
     Deleted(Environment),

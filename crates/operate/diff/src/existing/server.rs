@@ -4,7 +4,6 @@ use cachewright_change::order::restarts_empty;
 use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, ComparedValue, REPLICATION_LOGIN, Subject, enabling_setting};
 use cachewright_model::runtime::Runtime;
-use cachewright_model::users::DEFAULT_USER;
 use cachewright_scan::ConfigKind;
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
@@ -69,8 +68,8 @@ pub(super) fn server_changes(
             && !new.hides_settings()
             && new.config.bytes(MAXMEMORY) == Some(0);
         // The files take effect together, and protected mode does nothing once clients need a login.
-        let protects_nothing = change.is_setting(PROTECTED_MODE)
-            && new.config.users.get(DEFAULT_USER).is_some_and(|user| !user.is_open());
+        let protects_nothing =
+            change.is_setting(PROTECTED_MODE) && new.config.default_user_has_nopass() == Some(false);
         if evicts_nothing || protects_nothing || (keeps_primary && change.is_setting(REPLICAOF)) {
             change.hazard = None;
         }

@@ -20,7 +20,9 @@ pub(crate) fn rules_out([old, new]: [&ServerConfig; 2], name: &str, risk: Risk) 
             let keeps_loopback = old.on_loopback.iter().zip(new.on_loopback).all(|(old, new)| !old || new);
             old.turns_away_other_hosts && keeps_loopback
         }
-        (PROTECTED_MODE, _) => both(|side| side.needs_login) || both(|side| !side.listens_for_other_hosts),
+        (PROTECTED_MODE, _) => {
+            both(|side| side.ignores_protected_mode) || both(|side| !side.listens_for_other_hosts)
+        }
         // Whoever can use a socket could have used the port.
         (_, Risk::Exposure) => old.admits_local_users,
         _ => false,

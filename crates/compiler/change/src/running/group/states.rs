@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cachewright_live::{NodeState, Observed};
 use cachewright_model::AnyNode;
 
-/// The states of the nodes that were queried, by [`AnyNode::name`].
+/// The states of the nodes that were queried, by [`Server::name`](cachewright_model::Server::name).
 pub(super) struct StateIndex<'s>(BTreeMap<String, &'s NodeState>);
 
 impl<'s> StateIndex<'s> {

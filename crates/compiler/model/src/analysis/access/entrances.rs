@@ -5,7 +5,6 @@ use cachewright_servers::names::{BIND, PROTECTED_MODE};
 use cachewright_servers::value::Value;
 
 use super::{Reachability, address_reachability, protected_mode_applies};
-use crate::users::DEFAULT_USER;
 use crate::{Assumed, Listeners, NodeKind, ServerConfig, is_wildcard};
 
 /// The ways into a server over TCP.
@@ -20,8 +19,8 @@ pub struct Entrances {
     pub listens_for_other_hosts: bool,
     /// Whether protected mode certainly turns other hosts away.
     pub turns_away_other_hosts: bool,
-    /// Whether clients certainly need a login, so that protected mode does nothing.
-    pub needs_login: bool,
+    /// Whether protected mode certainly does nothing, because the default user does not accept every password.
+    pub ignores_protected_mode: bool,
 }
 
 impl Entrances {
@@ -39,7 +38,7 @@ impl Entrances {
         let is_remote =
             |address: &&str| is_wildcard(address) || address_reachability(address) > Reachability::Host;
 
-        let is_open = config.users.get(DEFAULT_USER).map(crate::User::is_open);
+        let has_nopass = config.default_user_has_nopass();
         // Without a version, the build is unknown too: the official images have protected mode off. And before 7.0, a
         // `bind` line turns it off.
         let is_protection_known = config.assumed == Assumed::Nothing
@@ -49,9 +48,9 @@ impl Entrances {
             on_loopback,
             listens_for_other_hosts: has_port && addresses.iter().any(is_remote),
             turns_away_other_hosts: is_protection_known
-                && is_open == Some(true)
+                && has_nopass == Some(true)
                 && protected_mode_applies(config),
-            needs_login: is_open == Some(false),
+            ignores_protected_mode: has_nopass == Some(false),
         })
     }
 

@@ -11,7 +11,7 @@ use crate::failover::replication_groups;
 use crate::{Fleet, Node, Server, ServerSet, Topology};
 
 /// A deployment with its sentinels, whose failover can be simulated. Nodes are numbered: a server has its index in
-/// [`Deployment::nodes`], and the sentinels have the numbers after the last server.
+/// the nodes of its set, and the sentinels have the numbers after the last server.
 pub struct ConfiguredSet<'m> {
     deployment: &'m ServerSet,
     /// The sentinel set. `None` if there is none, or if some of its sentinels are unknown.

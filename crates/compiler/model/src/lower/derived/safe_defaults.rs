@@ -61,7 +61,7 @@ impl Written<'_> {
         !self.spec.platform().is_managed() && !self.mentions(INCLUDE)
     }
 
-    /// Where the spec shows that this is a cache: see [`Deployment::is_cache_node`](crate::Deployment::is_cache_node).
+    /// Where the spec shows that this is a cache: see [`crate::ServerSet::is_cache_node`].
     fn cache_span(&self) -> Option<Span> {
         if let Some(purpose) = self.spec.purpose {
             return (purpose.value == Purpose::Cache).then_some(purpose.span);

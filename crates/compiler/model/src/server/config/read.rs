@@ -16,6 +16,7 @@ use cachewright_servers::value::{FileValues, OutputLimits, SavePoint, Value};
 
 use super::key::Definition;
 use super::{ConfigValue, Doubt, Fallback, ServerConfig, Setting};
+use crate::users::DEFAULT_USER;
 use crate::{NodeKind, Origin};
 
 impl ServerConfig {
@@ -212,6 +213,11 @@ impl ServerConfig {
     /// Whether it is known to have save points, and no AOF.
     pub fn is_rdb_only(&self) -> bool {
         self.bool_equals(APPENDONLY, false) && self.saves_snapshots() == Some(true)
+    }
+
+    /// Whether the default user accepts every password. Protected mode looks only at that, also if the user is off.
+    pub fn default_user_has_nopass(&self) -> Option<bool> {
+        self.users.get(DEFAULT_USER).map(|user| user.permissions().nopass)
     }
 
     /// Whether it writes its keys to files: to an AOF, or to snapshots.

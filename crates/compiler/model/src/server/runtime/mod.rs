@@ -2,8 +2,8 @@
 //! it with the server's settings.
 //!
 //! A *unit* is a systemd service. Many fields are `Option<Span>`: they are set if the input has the property, and point
-//! at the place for the finding. [`MappedText`] is text that remembers where it was written, and [`Fingerprints`] are
-//! hashes of values, which show that a key was edited without interpreting it.
+//! at the place for the finding. [`Fingerprints`] are hashes of values, which show that a key
+//! was edited without interpreting it.
 
 mod files;
 mod fingerprint;

@@ -4,6 +4,7 @@ use super::fingerprint::Fingerprints;
 
 /// The values of a Helm chart or of an operator's resource. All servers that it creates share them.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Values {
     /// The values that cachewright interprets. An edit to one mostly shows as a change of the servers.
     pub read: Fingerprints,
