@@ -92,6 +92,11 @@ impl MappedText {
         (!self.has(Provenance::Unknown)).then_some(self.as_str())
     }
 
+    /// What to compare to find an edit. Unlike the text, it tells a placeholder from the literal characters `${NAME}`.
+    pub fn identity(&self) -> (&str, bool) {
+        (self.as_str(), self.has(Provenance::Unknown))
+    }
+
     /// Each part with its own origin and provenance.
     pub fn parts(&self) -> impl Iterator<Item = MappedText> {
         self.segments.iter().map(|part| MappedText {

@@ -418,7 +418,8 @@ impl Container {
         if !program.is_empty() {
             runtime.other_keys.add(Runtime::PROGRAM, program, span);
         }
-        runtime.other_keys.add(Runtime::COMMAND, args, span);
+        let command: Vec<_> = self.own_args().map(MappedText::identity).collect();
+        runtime.other_keys.add(Runtime::COMMAND, command, span);
     }
 
     /// Records the variables, so that `diff` notices edits to them.
@@ -429,10 +430,10 @@ impl Container {
             // names. Those that can load other code are always named.
             let is_hidden = variable.declared_at.is_none() || variable.value.has(Provenance::Confidential);
             if is_hidden && !LOADER_VARIABLES.contains(&name.as_str()) {
-                runtime.other_keys.add(Runtime::ENVIRONMENT, (name, variable.value.as_str()), span);
+                runtime.other_keys.add(Runtime::ENVIRONMENT, (name, variable.value.identity()), span);
             } else {
                 let path = format!("{}.{name}", Runtime::ENVIRONMENT);
-                runtime.other_keys.add(&path, variable.value.as_str(), span);
+                runtime.other_keys.add(&path, variable.value.identity(), span);
             }
         }
     }

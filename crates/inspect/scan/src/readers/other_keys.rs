@@ -27,7 +27,7 @@ struct Leaf<'y> {
 
 impl Leaf<'_> {
     fn add_to(&self, keys: &mut Fingerprints) {
-        keys.add(&self.path, (self.index, self.text.map(MappedText::as_str)), self.span);
+        keys.add(&self.path, (self.index, self.text.map(MappedText::identity)), self.span);
     }
 }
 
