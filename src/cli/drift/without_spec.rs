@@ -44,10 +44,13 @@ pub(super) fn with_peers(args: &DriftArgs, output: &mut Output) -> anyhow::Resul
         }
         return Ok(Exit::Unchecked);
     }
+    let first = &discovery.servers[0];
+    let own = first.network_address();
+    let shadowed = first.state.observed().and_then(|observed| observed.shadowed_replica(&own.host, own.port));
     anyhow::ensure!(
-        discovery.servers.len() > 1,
+        discovery.servers.len() > 1 || shadowed.is_some(),
         "{} has no primary, replicas or other peers to compare it with: pass its spec or its configuration file, or add other servers with `--url`",
-        discovery.servers[0].options.address
+        first.options.address
     );
     let running = Fleet::new(stack, None)?;
     output.eprint(url::offer_to_name_peers(&discovery, &args.url));

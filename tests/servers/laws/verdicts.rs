@@ -1,5 +1,5 @@
 //! If the failing example of a rule is started as real servers, `analyze` reports that rule, both with the spec and with
-//! only the servers' URLs.
+//! only the servers' URLs. The same holds for every finding of the specs among the examples and the cases.
 //!
 //! `tests/offline/laws/own_output.rs` has the same law for the rendered files, and `import.rs` there for examples that are
 //! files to begin with.
@@ -8,12 +8,14 @@
 //! facts that it needs, and only runs on an input that provides them.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::process::Command;
 
+use cachewright::compile_file;
 use cachewright_diagnostic::{Enabled, Fact, Facts, Rule};
 use cachewright_lint::example::Example;
 use cachewright_model::Knowledge;
-use cachewright_test_servers::files::repo_path;
+use cachewright_test_servers::files::{repo_path, tree};
 use cachewright_test_servers::servers::{Engine, Servers};
 use serde_json::Value;
 
@@ -48,6 +50,7 @@ const NOT_FOUND: &[(&[&str], &str)] = &[
             "clients-locked-out",
             "memcached-on-all-interfaces",
             "no-keepalive",
+            "open-sentinels",
             "open-server",
             "open-udp",
             "open-user",
@@ -68,9 +71,10 @@ const NOT_FOUND: &[(&[&str], &str)] = &[
         ],
         "`up` chooses the paths",
     ),
+    (&["unknown-lint"], "only the spec has `[lints]`"),
     (&["data-not-saved"], "only the spec has the purpose"),
     (
-        &["ignored-directive", "reinterpreted-value"],
+        &["ignored-directive", "overridden-acl-rule", "reinterpreted-value"],
         "a server reports the value that it parsed, not the line as written",
     ),
     (&["unverified-on-platform"], "it is about a managed service"),
@@ -104,18 +108,20 @@ struct Findings {
     with_urls: BTreeSet<String>,
 }
 
-/// Starts the servers of a spec with `up`, and analyzes them.
-fn findings(spec: &str) -> Findings {
-    let dir = LocalDir::new("shop");
-    std::fs::write(dir.path().join("shop.toml"), spec).unwrap();
-    let up = capture(&mut command(&dir, "up shop.toml"));
-    assert_eq!(up.code, Some(0), "{}\n{spec}", up.combined_output());
-
-    let mut by_url = analyze_by_url(&dir, spec, &up.out);
-    Findings {
-        with_spec: reported_rules(&mut command(&dir, &format!("{ANALYZE} shop.toml --local")), spec),
-        with_urls: reported_rules(&mut by_url, spec),
+/// Starts the servers of a spec with `up`, and analyzes them. The error is what `up` printed.
+fn findings(dir: &LocalDir, spec: &Path) -> Result<Findings, String> {
+    let up = capture(command(dir, "up").arg(spec));
+    if up.code != Some(0) {
+        return Err(up.combined_output());
     }
+    let started = started(&up.out);
+    Ok(Findings {
+        with_spec: reported_rules(command(dir, ANALYZE).arg(spec).arg("--local")),
+        with_urls: started
+            .iter()
+            .flat_map(|own| reported_rules(&mut analyze_by_url(dir, own, &started)))
+            .collect(),
+    })
 }
 
 fn command(dir: &LocalDir, line: &str) -> Command {
@@ -124,24 +130,46 @@ fn command(dir: &LocalDir, line: &str) -> Command {
     command
 }
 
-/// An `analyze` command without the spec: it gets a URL for each node, and the login that `up` printed.
-fn analyze_by_url(dir: &LocalDir, spec: &str, up_output: &str) -> Command {
+/// A deployment as `up` lists it: `NAME: ADDRESS…`, and below that, `REDISCLI_AUTH=$(cat FILE) redis-cli … --user NAME`.
+struct Started<'o> {
+    addresses: &'o str,
+    /// Empty for memcached.
+    client: &'o str,
+}
+
+impl Started<'_> {
+    fn scheme(&self) -> &'static str {
+        match self.client {
+            "" => "memcached",
+            client if client.contains(" --tls ") => "rediss",
+            _ => "redis",
+        }
+    }
+}
+
+fn started(up_output: &str) -> Vec<Started<'_>> {
+    let paragraphs = up_output.split("\n\n").filter_map(|paragraph| {
+        let (first, rest) = paragraph.split_once('\n').unwrap_or((paragraph, ""));
+        let addresses = first.split_once(": ").filter(|(_, addresses)| addresses.starts_with("127."))?.1;
+        let client = rest.lines().find(|line| line.contains("-cli -h ")).unwrap_or_default().trim();
+        Some(Started { addresses, client })
+    });
+    let started: Vec<_> = paragraphs.collect();
+    assert!(!started.is_empty(), "{up_output}");
+    started
+}
+
+/// An `analyze` command without the spec: it gets the login of one deployment, and a URL for each node that speaks the
+/// same protocol.
+fn analyze_by_url(dir: &LocalDir, own: &Started<'_>, all: &[Started<'_>]) -> Command {
     let mut analyze = command(dir, ANALYZE);
-    let scheme = if spec.contains("[memcached.") {
-        "memcached"
-    } else if up_output.contains(" --tls ") {
-        "rediss"
-    } else {
-        "redis"
-    };
-    // `drift` only serves to list the addresses.
-    let drift = capture(&mut command(dir, "drift shop.toml --local --format=json"));
-    for node in list(&serde_json::from_str::<Value>(&drift.out).unwrap()["nodes"]) {
-        analyze.arg(format!("--url={scheme}://{}", node["address"].as_str().unwrap()));
+    let (scheme, client) = (own.scheme(), own.client);
+    for address in
+        all.iter().filter(|other| other.scheme() == scheme).flat_map(|other| other.addresses.split(' '))
+    {
+        analyze.arg(format!("--url={scheme}://{address}"));
     }
 
-    // `up` prints the command line of a client: `REDISCLI_AUTH=$(cat FILE) redis-cli … --user NAME`.
-    let client = up_output.lines().find(|line| line.contains("-cli -h ")).unwrap_or_default().trim();
     if let Some((file, _)) = client.strip_prefix("REDISCLI_AUTH=$(cat ").and_then(|rest| rest.split_once(')'))
     {
         analyze.env("REDISCLI_AUTH", std::fs::read_to_string(file).unwrap());
@@ -158,10 +186,10 @@ fn analyze_by_url(dir: &LocalDir, spec: &str, up_output: &str) -> Command {
     analyze
 }
 
-/// Runs `analyze`, and returns the rules of its problems and recommendations. `spec` is for the failure message.
-fn reported_rules(analyze: &mut Command, spec: &str) -> BTreeSet<String> {
+/// Runs `analyze`, and returns the rules of its problems and recommendations.
+fn reported_rules(analyze: &mut Command) -> BTreeSet<String> {
     let run = capture(analyze);
-    let report: Value = serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{}\n{spec}", run.err));
+    let report: Value = serde_json::from_str(&run.out).unwrap_or_else(|_| panic!("{}\n{analyze:?}", run.err));
     let mut rules = BTreeSet::new();
     for deployment in list(&report["deployments"]) {
         for finding in list(&deployment["problems"]).chain(list(&deployment["recommendations"])) {
@@ -186,7 +214,10 @@ fn heavy_long_run_the_servers_of_a_rule_s_example_have_its_finding() {
         if !example.is_spec() || !example.layers.is_empty() || exception_reason(NOT_STARTED, rule).is_some() {
             continue;
         }
-        let found = findings(&spec_with_warning(&example, rule).replace(SENTINEL_PASSWORD, ""));
+        let spec = spec_with_warning(&example, rule).replace(SENTINEL_PASSWORD, "");
+        let dir = LocalDir::new("shop");
+        std::fs::write(dir.path().join("shop.toml"), &spec).unwrap();
+        let found = findings(&dir, Path::new("shop.toml")).unwrap_or_else(|up| panic!("{up}\n{spec}"));
         let is_found_with_spec = found.with_spec.contains(rule.name);
         let is_found_with_urls = found.with_urls.contains(rule.name);
         println!("{}: with the spec {is_found_with_spec}, with URLs {is_found_with_urls}", rule.name);
@@ -201,4 +232,55 @@ fn heavy_long_run_the_servers_of_a_rule_s_example_have_its_finding() {
         }
     }
     assert_eq!(failures, [""; 0]);
+}
+
+/// The rules that only the servers under `up` break, and why.
+const ONLY_RUNNING: &[(&[&str], &str)] = &[
+    (&["vulnerable-version"], "a spec need not name the patch release"),
+    (&["partly-checked"], "all URLs share one login"),
+];
+
+#[test]
+#[ignore = "needs servers and minutes: run scripts/test --faults --long"]
+fn heavy_long_run_the_servers_of_each_example_and_case_have_the_findings_of_their_spec() {
+    let mut failures = Vec::new();
+    let mut judged = 0;
+    for root in ["examples", "tests/data/cases"].map(repo_path) {
+        for (path, bytes) in tree(&root) {
+            if !String::from_utf8_lossy(&bytes).lines().any(|line| line == "format = 1") {
+                continue;
+            }
+            let spec = root.join(&path);
+            let compiled = compile_file(&spec);
+            let checked: BTreeSet<&str> =
+                compiled.diagnostics.iter().map(|finding| finding.rule.name).collect();
+            // `up` waits for a set that works. The test above has the examples of errors.
+            if compiled.diagnostics.has_errors() {
+                continue;
+            }
+            let Some(model) = compiled.checked_model() else { continue };
+            let found = match findings(&LocalDir::new(&model.name), &spec) {
+                Ok(found) => found,
+                Err(up) => {
+                    println!("{}: not started: {up}", path.display());
+                    continue;
+                }
+            };
+            judged += 1;
+            for rule in Rule::offline().filter(|rule| rule.applies(facts_of_running_servers())) {
+                let is_failure = match (checked.contains(rule.name), found.with_urls.contains(rule.name)) {
+                    (true, false) => exception_reason(NOT_FOUND, rule).is_none(),
+                    (false, true) => exception_reason(ONLY_RUNNING, rule).is_none(),
+                    _ => false,
+                };
+                if is_failure {
+                    let side = if checked.contains(rule.name) { "the spec" } else { "the URLs" };
+                    failures.push(format!("{}: only {side} has {}", path.display(), rule.name));
+                }
+            }
+        }
+    }
+    println!("judged {judged} specs");
+    assert_eq!(failures, [""; 0]);
+    assert!(judged >= 20, "only {judged} specs were started");
 }

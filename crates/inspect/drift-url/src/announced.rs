@@ -18,8 +18,13 @@ pub(super) fn misdirections(discovery: &Discovery) -> BTreeMap<String, Change> {
         let (servers, members): (Vec<&FoundServer>, Vec<_>) = servers
             .filter_map(|server| Some((server, (&server.endpoint, server.state.config().ok()?))))
             .unzip();
-        for found in links::misdirections(&members) {
-            let found = found.map(|index| servers[index].network_address().to_string());
+        let found = links::misdirections(&members);
+        if found.is_empty() {
+            changes.extend(servers.iter().filter_map(|server| shadowed_replica(server, servers.len())));
+        }
+        for found in found {
+            let server = servers[found.server].network_address().to_string();
+            let found = found.map(|_| "another server of the set");
             let live = ComparedValue::Text(found.setting.spelling());
             let wanted = ComparedValue::Text("its own".to_owned());
             let change =
@@ -28,8 +33,26 @@ pub(super) fn misdirections(discovery: &Discovery) -> BTreeMap<String, Change> {
                         "correct or remove the setting, on the server and in its file".to_owned(),
                     ))
                     .note(format!("the server announces {}, {}", found.address, found.leads_to));
-            changes.insert(found.server, change);
+            changes.insert(server, change);
         }
     }
     changes
+}
+
+/// The change for a server that lists a replica which was not found, because its address leads to another server.
+fn shadowed_replica(server: &FoundServer, servers_in_set: usize) -> Option<(String, Change)> {
+    let own = server.network_address();
+    let observed = server.state.observed().filter(|observed| observed.replicas().len() >= servers_in_set)?;
+    let address = observed.shadowed_replica(&own.host, own.port)?;
+    let live = ComparedValue::Text(format!("two servers at {address}"));
+    let wanted = ComparedValue::Text("one".to_owned());
+    let change = Change::new(Subject::Topology, ChangeClass::Changed, wanted, live)
+        .action(Action::Manual(
+            "correct `replica-announce-ip` and `replica-announce-port` on its replicas".to_owned(),
+        ))
+        .note(
+            "it lists a replica under the address of another server, so that replica was not found"
+                .to_owned(),
+        );
+    Some((own.to_string(), change))
 }

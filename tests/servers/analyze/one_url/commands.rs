@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use cachewright_test_servers::files::temp_dir_with;
-use cachewright_test_servers::files::write;
+use cachewright_test_servers::files::{temp_dir_with, write};
 use cachewright_test_servers::fleet::replicated;
 use cachewright_test_servers::running_server::RunningServer;
 use cachewright_test_servers::servers::{Engine, Servers, in_parallel};
@@ -177,4 +176,30 @@ fn drift_from_a_file_names_the_password_that_a_sentinel_does_not_show() {
     run(&sentinel, "SENTINEL SET shop auth-pass second");
     wait::until("the state shows it", || drift().out.contains("s_down"));
     assert_eq!(drift().code, Some(1));
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_replica_that_announces_another_server_is_named_from_any_urls() {
+    let set = replicated(Servers::get(Engine::Redis, "7.4"), 2, &[]);
+    let [primary, other, replica] = [&set.primary, &set.replicas[0], &set.replicas[1]];
+    let reports = |urls: &[&RunningServer]| {
+        ["drift", "analyze --for=100ms"].map(|line| {
+            capture(cachewright().args(line.split(' ')).args(urls.iter().map(|node| url_arg(node))))
+        })
+    };
+    assert!(reports(&[primary]).iter().all(|run| !run.out.contains("announce")));
+
+    for announced in [primary, other] {
+        replica.command(&["CONFIG", "SET", "replica-announce-ip", "127.0.0.1"]);
+        replica.command(&["CONFIG", "SET", "replica-announce-port", &announced.port().to_string()]);
+        replica.command(&["CLIENT", "KILL", "TYPE", "master"]);
+        for urls in [&[primary][..], &[primary, other, replica]] {
+            wait::until("both commands name the setting", || {
+                let [drift, analyze] = reports(urls);
+                drift.code == Some(1)
+                    && [drift, analyze].iter().all(|run| run.out.contains("replica-announce-"))
+            });
+        }
+    }
 }

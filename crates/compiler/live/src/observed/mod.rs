@@ -15,12 +15,11 @@ mod set;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
+use cachewright_model::peers::{Address, is_loopback};
 use cachewright_servers::catalog::module;
-
-use cachewright_model::peers::Address;
 
 pub use self::cluster::{ClusterHealth, ClusterNode, ClusterNodes, ClusterView, OpenSlot};
 pub use self::counters::{CommandStats, Counters, SlabClass};
@@ -121,6 +120,19 @@ impl Observed {
     /// The replicas that are connected to it.
     pub fn replicas(&self) -> &[ListedReplica] {
         self.replication.as_ref().map_or(&[], |replication| &replication.replicas)
+    }
+
+    /// The address under which it lists a replica, if that is also the address of another replica, or its own. `host` and
+    /// `port` are where this server was read.
+    pub fn shadowed_replica(&self, host: &str, port: u16) -> Option<Address> {
+        // Through a tunnel or a published port, any server can be at a loopback address.
+        let is_direct = !is_loopback(host) || self.counters.integer("tcp_port") == Some(port.into());
+        let mut taken = BTreeSet::from_iter(is_direct.then(|| Address::new(host, port).canonical()));
+        // After a replica has reconnected, its dead link stays listed until `repl-timeout`.
+        let listed = self.replicas().iter().filter(|replica| replica.port != 0 && replica.is_current());
+        listed
+            .map(ListedReplica::address)
+            .find(|address| !self.is_cluster_enabled && !taken.insert(address.canonical()))
     }
 
     pub fn has_keys(&self) -> bool {

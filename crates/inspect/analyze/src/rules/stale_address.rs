@@ -4,8 +4,8 @@ use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::{Diagnostic, Help};
 use cachewright_live::{Address, ClusterNodes, Observed};
 use cachewright_model::ServerConfig;
-use cachewright_model::peers::{is_loopback, same_host};
-use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, PORT};
+use cachewright_model::peers::same_host;
+use cachewright_servers::names::{CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT};
 
 use super::rule;
 use crate::established::{clients_find, hands_out_loopback, shared_id};
@@ -18,7 +18,7 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     if let Some(obstacle) = shared_id(set, node) {
         return Some(node.diagnostic(RULE, obstacle.reason).help(obstacle.help));
     }
-    check_listed_replicas(node)
+    check_listed_replicas(node, set)
         .or_else(|| check_node_table(node, set))
         .or_else(|| check_upstream(node, set))
         .or_else(|| check_client_address(node, set))
@@ -27,23 +27,28 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         .or_else(|| check_membership(node, set))
 }
 
-/// Detects a primary that lists a replica under its own address. Sentinels then find a "replica" there that says it is a
-/// primary, and reconfigure it.
-fn check_listed_replicas(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
+/// Detects a primary that lists a replica under its own address, or under that of another replica. In the first case,
+/// sentinels find a "replica" there that says it is a primary, and reconfigure it.
+fn check_listed_replicas(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Diagnostic> {
+    const FIX: &str =
+        "correct `replica-announce-ip` and `replica-announce-port` on the replicas, then reset each sentinel";
     let own = &node.connection.address;
-    let is_own = |host: &str, port| port == own.port && same_host(host, &own.host);
-    // Through a tunnel or a published port, any server can be at a loopback address.
-    let is_direct = !is_loopback(&own.host) || node.config()?.number_as(PORT) == Some(own.port);
-    node.observed()?
-        .replicas()
-        .iter()
-        .find(|replica| is_own(&replica.host, replica.port))
-        .filter(|_| is_direct && !node.is_cluster_enabled())?;
-    let title = format!(
-        "this server lists a replica under its own address, {own}: sentinels make it a replica of itself"
-    );
-    let help = "correct `replica-announce-ip` and `replica-announce-port` on the replicas, then reset each sentinel. Until then, the sentinels undo every promotion";
-    Some(node.diagnostic(RULE, title).help(help))
+    let observed = node.observed()?;
+    let address = observed.shadowed_replica(&own.host, own.port)?;
+    if address.port == own.port && same_host(&address.host, &own.host) {
+        let title = format!(
+            "this server lists a replica under its own address, {own}: sentinels make it a replica of itself"
+        );
+        return Some(
+            node.diagnostic(RULE, title)
+                .help(format!("{FIX}. Until then, the sentinels undo every promotion")),
+        );
+    }
+    // If we have read all replicas, their own settings say more.
+    (set.replicas_of(node).len() < observed.replicas().len()).then(|| {
+        let title = format!("this server lists two replicas under {address}, so sentinels and cachewright find only one of them");
+        node.diagnostic(RULE, title).help(FIX)
+    })
 }
 
 fn check_monitored_address(sentinel: &MeasuredNode<'_>) -> Option<Diagnostic> {

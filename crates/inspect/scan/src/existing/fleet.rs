@@ -12,7 +12,8 @@ use cachewright_diagnostic::{Span, Spanned};
 use cachewright_model::peers::{Assembled, Endpoint, Peer, Peers};
 use cachewright_model::spec::DeploymentSpec;
 use cachewright_model::{
-    AnyNode, Assumed, Deployment, Host, HostId, Model, Node, NodeId, ServerConfig, ServerSet, Topology,
+    AnyNode, Assumed, Deployment, Host, HostId, Model, Node, NodeId, NodeKind, ServerConfig, ServerSet,
+    Topology,
 };
 use cachewright_servers::catalog::{Release, Target};
 
@@ -133,6 +134,8 @@ impl Fleet {
         let mut fleet = Fleet { stack, model, configs, upstreams, processes: Vec::new() };
         let mut placed = vec![0; firsts.len()];
         let mut positions = BTreeMap::new();
+        // Deployments of different kinds may have the same name.
+        let mut names: BTreeMap<NodeKind, UniqueNames> = BTreeMap::new();
         for set in assembled.all_sets() {
             // A sentinel that monitors several primaries stays in its first set.
             let mut members = Vec::new();
@@ -147,11 +150,13 @@ impl Fleet {
             let Some((first, process)) = members.first() else { continue };
             let name = fleet.set_name(set, process.server, &assembled, &endpoints);
             // The copies of a standalone server are sets of their own, but they share a declaration, and so a deployment.
-            let position = *positions
-                .entry((first.span, set.kind, name.clone()))
-                .or_insert_with(|| fleet.add_deployment(set, Spanned::new(name, first.span)));
+            let (position, ids) =
+                positions.entry((first.span, set.kind, name.clone())).or_insert_with(|| {
+                    let name = names.entry(set.kind).or_default().claim(&name);
+                    (fleet.add_deployment(set, Spanned::new(name, first.span)), UniqueNames::default())
+                });
             for (node, process) in members {
-                fleet.add_node(position, node, process, &endpoints[process.server]);
+                fleet.add_node(*position, ids, node, process, &endpoints[process.server]);
             }
         }
         fleet
@@ -173,8 +178,11 @@ impl Fleet {
             let names: BTreeSet<&str> = keys.map(|key| key.name.as_str()).collect();
             return names.first().filter(|_| names.len() == 1).map_or("cluster", |name| name).to_owned();
         }
+        if !set.is_sentinel() {
+            return declared_name(server);
+        }
         let monitored = assembled.all_sets().find_map(|other| match &other.topology {
-            Topology::Sentinel { monitor, .. } if set.is_sentinel() && monitor.sentinel_set == set.name => {
+            Topology::Sentinel { monitor, .. } if monitor.sentinel_set == set.name => {
                 Some(&monitor.master_name)
             }
             _ => None,
@@ -186,19 +194,23 @@ impl Fleet {
     }
 
     /// Adds a deployment without nodes, and returns its index.
-    fn add_deployment(&mut self, set: &ServerSet, mut name: Spanned<String>) -> usize {
+    fn add_deployment(&mut self, set: &ServerSet, name: Spanned<String>) -> usize {
         let deployments = &mut self.model.deployments;
-        // Deployments of different kinds may have the same name.
-        name.value = unique(&name, |name| {
-            deployments.iter().any(|other| other.kind == set.kind && other.name.value == name)
-        });
+
         let set = ServerSet { name, nodes: Vec::new(), all_nodes_resolved: true, ..set.clone() };
         deployments.push(Deployment::new(set, DeploymentSpec::default()));
         deployments.len() - 1
     }
 
-    /// Adds a node, on a host of its own, to the deployment at `position`.
-    fn add_node(&mut self, position: usize, node: &Node, process: Process, endpoint: &Endpoint) {
+    /// Adds a node, on a host of its own, to the deployment at `position`, whose nodes have the names `ids`.
+    fn add_node(
+        &mut self,
+        position: usize,
+        ids: &mut UniqueNames,
+        node: &Node,
+        process: Process,
+        endpoint: &Endpoint,
+    ) {
         let declared = Spanned::new(node.id.0.clone(), node.span);
         let name = if process.copies > 1 {
             format!("{}-{}", declared.value, process.ordinal)
@@ -206,7 +218,7 @@ impl Fleet {
             declared.value.clone()
         };
         let deployment = &mut self.model.deployments[position];
-        let id = NodeId(unique(&name, |name| deployment.node(name).is_some()));
+        let id = NodeId(ids.claim(&name));
         let port = endpoint.ports.iter().flatten().next().copied().unwrap_or(node.port);
         deployment.nodes.push(Node { id, host: HostId(self.model.hosts.len()), port, ..node.clone() });
         // A file rarely says on which machine it is.
@@ -234,15 +246,23 @@ fn declared_name(server: &ExistingServer) -> String {
     server.path().to_string_lossy().into_owned()
 }
 
-/// `name`, or else `name (2)` and so on. Different projects can have services of the same name.
-fn unique(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    let mut unique = name.to_owned();
-    let mut number = 1;
-    while is_taken(&unique) {
-        number += 1;
-        unique = format!("{name} ({number})");
+/// The names that are taken, each with the last number that was appended to it. Different projects can have services of the
+/// same name.
+#[derive(Default)]
+struct UniqueNames(BTreeMap<String, usize>);
+
+impl UniqueNames {
+    /// `name`, or else `name (2)` and so on.
+    fn claim(&mut self, name: &str) -> String {
+        let mut unique = name.to_owned();
+        while self.0.contains_key(&unique) {
+            let number = self.0.entry(name.to_owned()).or_default();
+            *number += 1;
+            unique = format!("{name} ({number})");
+        }
+        self.0.insert(unique.clone(), 1);
+        unique
     }
-    unique
 }
 
 /// For each server: its first process, and how many it stands for. A reader may return fewer servers than a declaration
