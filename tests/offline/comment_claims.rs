@@ -805,3 +805,59 @@ fn each_new_or_deleted_file_of_a_directory_is_named_by_itself() {
     let comment = comment_for(&files, "rm redis/*");
     assert!(comment.contains("in `redis/a.conf`, `redis/b.conf`: no longer declared"), "{comment}");
 }
+
+#[test]
+fn a_selector_that_the_api_server_never_had_is_no_old_value() {
+    let bare = WORKLOAD.replace("selector: {matchLabels: {app: redis}}", "selector: {app: redis}");
+    let comment = comment_between("app.yaml", &bare, WORKLOAD);
+    assert!(!comment.contains("again"), "{comment}");
+    let other = WORKLOAD.replace("matchLabels: {app: redis}", "matchLabels: {app: redis, a: b}");
+    assert!(comment_between("app.yaml", WORKLOAD, &other).contains("again"));
+}
+
+#[test]
+fn a_new_value_over_an_unread_one_is_judged_with_its_condition() {
+    let old = "services:\n  a:\n    image: example/redis:1\n";
+    let new = "services:\n  a:\n    image: redis:7.2.4\n    command: --requirepass ${PASSWORD:?}\n";
+    let comment = comment_between("compose.yaml", old, new);
+    assert!(
+        comment.contains("requirepass: not assessed: if the server had the default value until now: clients"),
+        "{comment}"
+    );
+}
+
+#[test]
+fn a_workload_with_an_unknown_image_is_no_longer_declared() {
+    let workload = |name| {
+        WORKLOAD.replace("name: app-redis-master", name).replace("docker.io/bitnami", "example.org/own")
+    };
+    let unknown =
+        |name| workload(name).lines().filter(|line| !line.contains("--")).collect::<Vec<_>>().join("\n");
+    let [a, b] = ["name: a", "name: b"].map(unknown);
+    let files = [("k/a.yaml", &*a), ("k/b.yaml", &*b)];
+    let comment = comment_for(&files, "rm k/a.yaml");
+    assert!(comment.contains("`a` of `k/a.yaml`: no longer declared"), "{comment}");
+    // It still runs, but is no longer recognized.
+    let comment = comment_for(&files, "sed -i s,own/redis,own/store, k/a.yaml");
+    assert!(!comment.contains("no longer declared"), "{comment}");
+}
+
+#[test]
+fn a_port_in_the_values_of_a_generic_chart_is_no_server() {
+    let values = "controllers: {main: {containers: {main: {image: {repository: redis, tag: 7.2.3}}}}}\n\
+                  service: {main: {ports: {redis: {enabled: true, port: 6379}}}}\n";
+    let comment = comment_between("values.yaml", values, &values.replace("7.2.3", "7.2.4"));
+    assert!(comment.contains("`main`") && !comment.contains("`redis`"), "{comment}");
+}
+
+#[test]
+fn a_service_whose_image_is_not_recognized_is_neither_new_nor_removed() {
+    for others in ["", "  b: {image: 'redis:7.2.4'}\n"] {
+        let [known, unknown] = ["redis:7.2.4", "example/store:1"]
+            .map(|image| format!("services:\n  a: {{image: '{image}'}}\n{others}"));
+        for (old, new) in [(&known, &unknown), (&unknown, &known)] {
+            let comment = comment_between("compose.yaml", old, new);
+            assert!(comment.contains("ot compared") && !comment.contains("declared"), "{comment}");
+        }
+    }
+}

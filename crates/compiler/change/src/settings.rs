@@ -23,6 +23,7 @@ use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, ServerCom
 use super::users::ANONYMOUS_ACCESS_NOTE;
 use super::wording::{setting_name, setting_values};
 use super::{REPLICATION_LOGIN, State, cost};
+use crate::Risk;
 use crate::risks::{Harm, later_hazard, possible_hazard, rules_out};
 
 /// The note for a running cache that stops saving.
@@ -164,9 +165,23 @@ impl SettingComparison<'_> {
         let change = change.action(cost::action(self.difference, self.new)).with_span(new.place());
         let mut change = self.adjust_special_setting(change);
         if self.difference.candidates.contains(&Candidates::Any) {
-            change.hazard = change.hazard.map(|_| Harm::UnknownValue.hazard());
+            change.hazard = change.hazard.map(|_| self.hazard_of_unread_value());
         }
         change
+    }
+
+    /// The hazard if one side may have any value. Most servers have the default, so what an edit does to them is named, with
+    /// that condition.
+    fn hazard_of_unread_value(&self) -> Hazard {
+        let SettingDifference { old, new, candidates, .. } = self.difference;
+        let is_known = |hazard: &Hazard| hazard.risks.iter().any(|risk| *risk != Risk::Unchecked);
+        match (candidates, self.hazard([&old.value, &new.value]).filter(is_known)) {
+            ([Candidates::Any, Candidates::One], Some(hazard)) if !is_not_understood(new) => Hazard::new(
+                [Risk::Unchecked],
+                format!("not assessed: if the server had the default value until now: {}", hazard.warning),
+            ),
+            _ => Harm::UnknownValue.hazard(),
+        }
     }
 
     /// The hazard of the edit. If it depends on a version that is only assumed, the warning says on which.

@@ -1,6 +1,6 @@
 //! The [`Loader`], through which every reader loads files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::characters::{self, Stray, StrayAt};
@@ -75,6 +75,8 @@ pub struct Loader<'a> {
     pub(super) has_confidential_input: bool,
     /// See [`crate::Stack::is_cut_short`].
     pub(super) is_cut_short: bool,
+    /// See [`crate::Stack::other_containers`].
+    pub(super) other_containers: BTreeSet<PathBuf>,
     loaded: BTreeMap<PathBuf, MappedText>,
 }
 
@@ -89,6 +91,7 @@ impl<'a> Loader<'a> {
             client_changes: ClientChanges::default(),
             has_confidential_input: false,
             is_cut_short: false,
+            other_containers: BTreeSet::new(),
             loaded: BTreeMap::new(),
         }
     }

@@ -1,5 +1,6 @@
 //! [`Stack`]: the servers that the readers produce.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use cachewright_diagnostic::{Diagnostics, Sources, Span};
@@ -27,6 +28,8 @@ pub struct Stack {
     pub unreachable: Vec<Address>,
     /// Whether a reader has given up, as at one of its limits, so that any part of the files may not have been read.
     pub is_cut_short: bool,
+    /// The containers in which no server was found, named as a server would be. Their images may still run one.
+    pub other_containers: BTreeSet<PathBuf>,
 }
 
 impl Stack {
@@ -48,6 +51,7 @@ impl Loader<'_> {
             caches: self.caches,
             diagnostics: self.diagnostics,
             is_cut_short: self.is_cut_short,
+            other_containers: self.other_containers,
             ..Stack::default()
         }
     }

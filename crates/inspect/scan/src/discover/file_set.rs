@@ -37,6 +37,14 @@ pub struct FileSet {
     nearby_configs: Vec<InputText>,
 }
 
+impl InputText {
+    /// The same file in another revision.
+    fn in_revision(&self, reader: &ConfinedReader) -> Option<InputText> {
+        let file = FileText::decode(&reader.read_bytes(&self.path).ok()?);
+        Some(InputText::new(&self.path, &file, self.format, reader))
+    }
+}
+
 impl FileSet {
     fn new<'a>(inputs: impl IntoIterator<Item = &'a InputText>) -> Self {
         FileSet { inputs: inputs.into_iter().cloned().collect(), nearby_configs: Vec::new() }
@@ -122,12 +130,21 @@ impl FileSet {
         if !matches!(base.format, InputFormat::Compose | InputFormat::HelmValues) {
             return None;
         }
-        let read = |input: &InputText| {
-            let file = FileText::decode(&reader.read_bytes(&input.path).ok()?);
-            Some(InputText::new(&input.path, &file, input.format, reader))
-        };
+        let read = |input: &InputText| input.in_revision(reader);
+
         let inputs: Vec<_> = std::iter::once(read(base)?).chain(overrides.iter().filter_map(read)).collect();
         FileSet::new(&inputs).read(reader).filter(|(_, stack)| !stack.servers.is_empty())
+    }
+
+    /// See [`Stack::other_containers`]: those of its files as `reader` has them.
+    pub(crate) fn other_containers_in(&self, reader: &ConfinedReader) -> BTreeSet<PathBuf> {
+        let inputs: Vec<_> = self.inputs.iter().filter_map(|input| input.in_revision(reader)).collect();
+        let files = ServerConfigReader::new(reader);
+        let mut loader = Loader::new(&files);
+        if !inputs.is_empty() {
+            FileSet::new(&inputs).read_into(&mut loader);
+        }
+        loader.other_containers
     }
 
     /// Filters the findings of files in which no server was found. A mistake may be what hides it.

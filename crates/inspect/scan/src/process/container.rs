@@ -90,6 +90,7 @@ impl Container {
     pub(crate) fn servers(self, loader: &mut Loader<'_>) -> Vec<ExistingServer> {
         let image = ContainerImage::new(&self);
         if image.product.is_none() && !self.is_built && !self.mentions_server() {
+            loader.other_containers.insert(self.name.as_str().into());
             return Vec::new();
         }
         let mut startup = self.start(&image, loader);
@@ -113,7 +114,9 @@ impl Container {
             let is_sidecar = self.runtime.platform.has_pods() && self.runtime.network.mode.is_some();
             let host = if is_sidecar { self.addresses.first() } else { None };
             loader.client_changes.add(host.map(String::as_str), startup.remote_changes.drain(..));
-            return self.unread_server(&image, startup, loader).into_iter().collect();
+            let server = self.unread_server(&image, startup, loader);
+            loader.other_containers.extend(server.is_none().then(|| self.name.as_str().into()));
+            return server.into_iter().collect();
         }
         startup.server_calls.iter().map(|call| self.server(&image, &startup, call, loader)).collect()
     }

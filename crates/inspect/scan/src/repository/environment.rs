@@ -126,8 +126,15 @@ impl Environment {
             Some(_) if unread.iter().any(|file| changed.contains(&file.path)) => true,
             // A values file does not say whether anything installs it.
             Some(InputFormat::HelmValues) => true,
-            // These files say what they run.
-            None | Some(InputFormat::Compose | InputFormat::Kubernetes | InputFormat::Managed) => false,
+            // These files say what they run, but a container may have an image that we do not recognize.
+            Some(InputFormat::Compose | InputFormat::Kubernetes) => {
+                let (Some(file_set), Content::Files(stack)) = (&self.file_set, &self.content) else {
+                    return false;
+                };
+                let others = file_set.other_containers_in(reader);
+                stack.servers.iter().any(|server| others.contains(server.path()))
+            }
+            None | Some(InputFormat::Managed) => false,
             // Any other file is recognized by some of its lines, and only while no container uses it.
             Some(_) => reader.read_bytes(&self.path).is_ok(),
         }

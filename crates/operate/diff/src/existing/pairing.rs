@@ -36,9 +36,16 @@ pub(super) fn may_hide(fleet: &Fleet, paths: &BTreeSet<&Path>) -> bool {
     let is_only_config = |server: &ExistingServer| {
         server.runtime.as_ref().is_some_and(|runtime| runtime.is_managed && runtime.values.is_none())
     };
+    // A service or a workload exists whatever its image does. A chart that we do not know may create any.
+    let is_uncertain = |server: &ExistingServer| {
+        let has_values = server.runtime.as_ref().is_some_and(|runtime| runtime.values.is_some());
+        server.hides_settings() && (has_values || server.platform_identity().is_none())
+    };
     let mut unpaired = fleet.stack.servers.iter().filter(|server| paths.contains(server.path()));
-    fleet.stack.diagnostics.iter().any(|gap| gap.rule.has_tag(Tag::Unchecked))
-        || unpaired.any(|server| server.hides_settings() || is_only_config(server))
+    // A container of that name may run the server in an image that we do not recognize.
+    paths.iter().any(|path| fleet.stack.other_containers.contains(*path))
+        || fleet.stack.diagnostics.iter().any(|gap| gap.rule.has_tag(Tag::Unchecked))
+        || unpaired.any(|server| is_uncertain(server) || is_only_config(server))
 }
 
 /// Pairs the servers by their declarations, because an edit can change their roles and addresses. The two sides are

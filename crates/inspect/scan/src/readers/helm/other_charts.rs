@@ -110,8 +110,9 @@ fn is_server_block(block: &MappedText) -> bool {
 /// edit adds would look like a new server.
 fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
     let mut charts = Vec::new();
-    // CI pipelines declare containers under `services`.
-    for (name, values) in values.entries().iter().filter(|(name, _)| name.as_str() != "services") {
+    // CI pipelines declare containers under `services`. Generic charts have other things that are named after a server.
+    let is_other = |name: &str| ["ingress", "persistence", "ports", "service", "services"].contains(&name);
+    for (name, values) in values.entries().iter().filter(|(name, _)| !is_other(name)) {
         let engine = engine_named(name).or_else(|| image_name(values).and_then(engine_named));
         match engine {
             _ if is_disabled(values) || is_client(values) => {}

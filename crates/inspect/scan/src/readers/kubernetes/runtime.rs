@@ -83,11 +83,16 @@ impl Pod<'_> {
         // Of the workload's own keys, only the immutable ones count. The others only say how many pods there are, and how
         // they are replaced.
         let workload = self.workload.spec();
-        add_only(keys, workload, &Runtime::FIXED_KEYS);
-        // Before `apps/v1`, the selector could be left out, and was then made of the labels of the pods.
-        let is_beta =
-            self.workload.yaml["apiVersion"].as_str().is_some_and(|version| version.contains("beta"));
-        if is_beta && workload["selector"].is_null() {
+        // Before `apps/v1`, a missing selector was made of the labels of the pods. Since then, no workload exists without
+        // one. The API server drops any other key under `selector`.
+        let has_selector =
+            ["matchLabels", "matchExpressions"].iter().any(|key| !workload["selector"][*key].is_null());
+        let is_defaulted =
+            !has_selector && self.workload.yaml["apiVersion"].as_str().is_some_and(|version| version != "v1");
+        let fixed: Vec<&str> =
+            Runtime::FIXED_KEYS.into_iter().filter(|key| !is_defaulted || *key != "selector").collect();
+        add_only(keys, workload, &fixed);
+        if is_defaulted {
             let labels = &workload["template"]["metadata"]["labels"];
             add_fields(keys, &under("selector", &under("matchLabels", labels)), &[]);
         }
