@@ -821,7 +821,8 @@ fn a_new_value_over_an_unread_one_is_judged_with_its_condition() {
     let new = "services:\n  a:\n    image: redis:7.2.4\n    command: --requirepass ${PASSWORD:?}\n";
     let comment = comment_between("compose.yaml", old, new);
     assert!(
-        comment.contains("requirepass: not assessed: if the server had the default value until now: clients"),
+        comment.contains("requirepass: not assessed: if the server had the default value until now: clients")
+            && !comment.contains("current password"),
         "{comment}"
     );
 }

@@ -164,18 +164,20 @@ impl SettingComparison<'_> {
         let change = Change { hazard, ..Change::new(self.subject(), class, wanted, live) };
         let change = change.action(cost::action(self.difference, self.new)).with_span(new.place());
         let mut change = self.adjust_special_setting(change);
-        if self.difference.candidates.contains(&Candidates::Any) {
-            change.hazard = change.hazard.map(|_| self.hazard_of_unread_value());
+        if self.difference.candidates.contains(&Candidates::Any) && change.hazard.is_some() {
+            change.hazard = Some(self.hazard_of_unread_value(change.clone()));
         }
         change
     }
 
     /// The hazard if one side may have any value. Most servers have the default, so what an edit does to them is named, with
     /// that condition.
-    fn hazard_of_unread_value(&self) -> Hazard {
+    fn hazard_of_unread_value(&self, change: Change) -> Hazard {
         let SettingDifference { old, new, candidates, .. } = self.difference;
         let is_known = |hazard: &Hazard| hazard.risks.iter().any(|risk| *risk != Risk::Unchecked);
-        match (candidates, self.hazard([&old.value, &new.value]).filter(is_known)) {
+        let from_default =
+            self.adjust_special_setting(Change { hazard: self.hazard([&old.value, &new.value]), ..change });
+        match (candidates, from_default.hazard.filter(is_known)) {
             ([Candidates::Any, Candidates::One], Some(hazard)) if !is_not_understood(new) => Hazard::new(
                 [Risk::Unchecked],
                 format!("not assessed: if the server had the default value until now: {}", hazard.warning),
