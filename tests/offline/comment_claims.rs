@@ -862,3 +862,26 @@ fn a_service_whose_image_is_not_recognized_is_neither_new_nor_removed() {
         }
     }
 }
+
+#[test]
+fn a_port_in_a_variable_may_be_the_old_one() {
+    let with_port = |port: &str| format!("{COMPOSE}    ports: ['{port}:6379']\n");
+    for (port, is_lockout) in [("${REDIS_PORT}", false), ("127.0.0.1:${REDIS_PORT}", true), ("6380", true)] {
+        let comment = comment_between("compose.yaml", &with_port("6379"), &with_port(port));
+        assert_eq!(comment.contains("**lockout**"), is_lockout, "{comment}");
+    }
+}
+
+#[test]
+fn an_edit_of_a_template_that_an_image_renders_is_named() {
+    let files = [
+        ("Dockerfile", "FROM redis:7.2.4\nCOPY templates /t/\nCOPY start.sh /\nENTRYPOINT [\"/start.sh\"]\n"),
+        (
+            "start.sh",
+            "#!/bin/sh\nrender /t/redis.conf.tmpl > /etc/redis.conf\nexec redis-server /etc/redis.conf\n",
+        ),
+        ("templates/redis.conf.tmpl", "appendonly {{ getenv \"AOF\" \"no\" }}\n"),
+    ];
+    let comment = comment_for(&files, "sed -i s/no/yes/ templates/*");
+    assert!(comment.contains("**Not compared:** `templates/redis.conf.tmpl`"), "{comment}");
+}

@@ -130,13 +130,14 @@ impl RuntimePart {
         };
         Some(Change {
             old_span,
-            hazard: self.harms(old_runtime, new_runtime).into_iter().map(Harm::hazard).reduce(Hazard::and),
+            hazard: self.harms(old, new).into_iter().map(Harm::hazard).reduce(Hazard::and),
             ..change
         })
     }
 
     /// The risks of a change of this part.
-    fn harms(self, old: &Runtime, new: &Runtime) -> Vec<Harm> {
+    fn harms(self, old_side: Side<'_>, new_side: Side<'_>) -> Vec<Harm> {
+        let (old, new) = (old_side.0, new_side.0);
         match self {
             Self::MemoryLimit if old.limits.unread_memory.or(new.limits.unread_memory).is_some() => {
                 vec![Harm::UnknownValue]
@@ -151,7 +152,7 @@ impl RuntimePart {
             }
             Self::ReadOnlyRoot if new.files.read_only_root.is_none() => vec![Harm::WritableRoot],
             Self::MemoryLimit | Self::OpenFilesLimit | Self::ReadOnlyRoot => Vec::new(),
-            Self::Ports => port_harms(old, new),
+            Self::Ports => port_harms(old, new, has_unread_port(old_side) || has_unread_port(new_side)),
             Self::Network => match reach(new).cmp(&reach(old)) {
                 Ordering::Greater => vec![Harm::WiderReach],
                 Ordering::Less => vec![Harm::LostPort],
@@ -257,7 +258,16 @@ fn is_lowered(old: Option<Spanned<u64>>, new: Option<Spanned<u64>>) -> bool {
     new.is_some_and(|new| old.is_none_or(|old| new.value < old.value))
 }
 
-fn port_harms(old: &Runtime, new: &Runtime) -> Vec<Harm> {
+/// Whether the number of a published port is in a variable whose value is not known.
+fn has_unread_port((runtime, sources): Side<'_>) -> bool {
+    runtime
+        .network
+        .ports
+        .iter()
+        .any(|port| port.published.is_none() && sources.quote(port.span).contains('$'))
+}
+
+fn port_harms(old: &Runtime, new: &Runtime, has_unread_port: bool) -> Vec<Harm> {
     if old.network.ports.iter().chain(&new.network.ports).any(|port| port.scope == PortScope::Unknown) {
         return vec![Harm::UnknownValue];
     }
@@ -266,7 +276,10 @@ fn port_harms(old: &Runtime, new: &Runtime) -> Vec<Harm> {
         harms.push(Harm::WiderReach);
     }
     if loses_port(old, new) {
-        harms.push(Harm::LostPort);
+        // The variable may have the old number, but no number makes up for fewer ports or a narrower address.
+        let may_stay =
+            has_unread_port && new.network.ports.len() >= old.network.ports.len() && reach(new) >= reach(old);
+        harms.push(if may_stay { Harm::UnknownValue } else { Harm::LostPort });
     }
     harms
 }

@@ -12,7 +12,7 @@ use crate::discover::{UnreadFile, UnreadReason};
 use crate::glance::{extension, file_name};
 use crate::loader::strays;
 use crate::unsupported::{is_server_at, names_server};
-use crate::{InputFormat, Stack};
+use crate::{ExistingServer, InputFormat, Stack};
 
 /// The formats in which infrastructure is described. Programs only name their client library.
 const EXTENSIONS: [&str; 24] = [
@@ -132,7 +132,9 @@ impl Revision<'_> {
         let is_read = extension(file) != "sh"
             && !file_name(file).starts_with("kustomization.")
             && self.environments.iter().any(|environment| {
-                environment.format != Some(InputFormat::Managed) && environment.has_file(file)
+                environment.format != Some(InputFormat::Managed)
+                    && environment.has_file(file)
+                    && !may_render(environment, file)
             });
         let documents = text.split("\n---").filter(|document| !is_read || has_uncompared_kind(document));
         let relevant_lines = |document| {
@@ -156,6 +158,13 @@ fn is_incomplete(stack: &Stack, file: &Path) -> bool {
     let has_stray =
         stack.sources.iter().any(|source| file == &source.name && !strays(&source.text).is_empty());
     stack.is_cut_short || has_stray || (has_gap && !declarations.any(is_in_file))
+}
+
+/// Whether `file` is a template from which a server may get settings that were not read.
+fn may_render(environment: &Environment, file: &Path) -> bool {
+    let Content::Files(stack) = &environment.content else { return false };
+    ["epp", "erb", "gotmpl", "j2", "tmpl", "tpl"].contains(&extension(file))
+        && stack.servers.iter().any(ExistingServer::hides_settings)
 }
 
 /// Whether a YAML document is a Kubernetes resource that the readers skip.
