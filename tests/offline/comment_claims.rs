@@ -885,3 +885,14 @@ fn an_edit_of_a_template_that_an_image_renders_is_named() {
     let comment = comment_for(&files, "sed -i s/no/yes/ templates/*");
     assert!(comment.contains("**Not compared:** `templates/redis.conf.tmpl`"), "{comment}");
 }
+
+#[test]
+fn an_edit_of_a_file_that_an_image_only_holds_is_named() {
+    for (command, is_loaded) in [("", false), ("CMD [\"redis-server\", \"/etc/redis.conf\"]\n", true)] {
+        let dockerfile = format!("FROM redis:7.2.4\nCOPY redis.conf /etc/redis.conf\n{command}");
+        let files = [("r/Dockerfile", &*dockerfile), ("r/redis.conf", "# A cache.\nmaxmemory 2gb\n")];
+        let comment = comment_for(&files, "sed -i s/2gb/1gb/ r/redis.conf");
+        assert_eq!(comment.contains("2gb → 1gb"), is_loaded, "{comment}");
+        assert_eq!(comment.contains("**Not compared:** `r/redis.conf`"), !is_loaded, "{comment}");
+    }
+}

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use cachewright_diagnostic::{Diagnostic, Tag};
+use cachewright_diagnostic::{Diagnostic, Sources, Tag};
 use cachewright_files::ConfinedReader;
 use cachewright_servers::text::code_lines;
 
@@ -134,7 +134,7 @@ impl Revision<'_> {
             && self.environments.iter().any(|environment| {
                 environment.format != Some(InputFormat::Managed)
                     && environment.has_file(file)
-                    && !may_render(environment, file)
+                    && !may_load_unseen(environment, file)
             });
         let documents = text.split("\n---").filter(|document| !is_read || has_uncompared_kind(document));
         let relevant_lines = |document| {
@@ -160,11 +160,20 @@ fn is_incomplete(stack: &Stack, file: &Path) -> bool {
     stack.is_cut_short || has_stray || (has_gap && !declarations.any(is_in_file))
 }
 
-/// Whether `file` is a template from which a server may get settings that were not read.
-fn may_render(environment: &Environment, file: &Path) -> bool {
+/// Whether a server may get settings from `file` that the comparison lacks: it is a template, or an image has it, and
+/// leaves it to the command of its containers whether to load it.
+fn may_load_unseen(environment: &Environment, file: &Path) -> bool {
     let Content::Files(stack) = &environment.content else { return false };
-    ["epp", "erb", "gotmpl", "j2", "tmpl", "tpl"].contains(&extension(file))
-        && stack.servers.iter().any(ExistingServer::hides_settings)
+    let mut servers = stack.servers.iter();
+    match extension(file) {
+        "epp" | "erb" | "gotmpl" | "j2" | "tmpl" | "tpl" => servers.any(ExistingServer::hides_settings),
+        "conf" => {
+            let mut loaded = servers.clone().flat_map(|server| &server.docs);
+            servers.any(|server| server.runtime.as_ref().is_some_and(|runtime| runtime.is_image_only))
+                && !loaded.any(|(id, _)| file == stack.sources.locate(Sources::span(*id, 0..0)).file)
+        }
+        _ => false,
+    }
 }
 
 /// Whether a YAML document is a Kubernetes resource that the readers skip.
