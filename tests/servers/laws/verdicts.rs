@@ -74,7 +74,7 @@ const NOT_FOUND: &[(&[&str], &str)] = &[
     (&["unknown-lint"], "only the spec has `[lints]`"),
     (&["data-not-saved"], "only the spec has the purpose"),
     (
-        &["ignored-directive", "overridden-acl-rule", "reinterpreted-value"],
+        &["ignored-directive", "invisible-character", "reinterpreted-value"],
         "a server reports the value that it parsed, not the line as written",
     ),
     (&["unverified-on-platform"], "it is about a managed service"),
@@ -269,7 +269,10 @@ fn heavy_long_run_the_servers_of_each_example_and_case_have_the_findings_of_thei
             judged += 1;
             for rule in Rule::offline().filter(|rule| rule.applies(facts_of_running_servers())) {
                 let is_failure = match (checked.contains(rule.name), found.with_urls.contains(rule.name)) {
-                    (true, false) => exception_reason(NOT_FOUND, rule).is_none(),
+                    // A server does not list an ACL rule that a later one has undone.
+                    (true, false) => {
+                        exception_reason(NOT_FOUND, rule).is_none() && rule.name != "overridden-acl-rule"
+                    }
                     (false, true) => exception_reason(ONLY_RUNNING, rule).is_none(),
                     _ => false,
                 };
