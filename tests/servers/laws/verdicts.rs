@@ -163,7 +163,8 @@ fn started(up_output: &str) -> Vec<Started<'_>> {
 /// same protocol.
 fn analyze_by_url(dir: &LocalDir, own: &Started<'_>, all: &[Started<'_>]) -> Command {
     let mut analyze = command(dir, ANALYZE);
-    let (scheme, client) = (own.scheme(), own.client);
+    let scheme = own.scheme();
+    let client = own.client;
     for address in
         all.iter().filter(|other| other.scheme() == scheme).flat_map(|other| other.addresses.split(' '))
     {

@@ -137,7 +137,8 @@ impl RuntimePart {
 
     /// The risks of a change of this part.
     fn harms(self, old_side: Side<'_>, new_side: Side<'_>) -> Vec<Harm> {
-        let (old, new) = (old_side.0, new_side.0);
+        let (old, _) = old_side;
+        let (new, _) = new_side;
         match self {
             Self::MemoryLimit if old.limits.unread_memory.or(new.limits.unread_memory).is_some() => {
                 vec![Harm::UnknownValue]

@@ -174,7 +174,7 @@ fn no_dangerous_commands_are_suggested() {
 
     let run = fixture.drift(&[]);
     assert_eq!(run.code, Some(1), "{}", run.out);
-    // The numbers show that the limits do no harm, events are no data, and protected mode refuses nobody while there is a
+    // The numbers show that the limits do no harm, keyspace events hold no data, and protected mode refuses nobody while there is a
     // password. The other commands are left out.
     for (name, _) in changes {
         let is_harmless =

@@ -136,7 +136,7 @@ impl FileSet {
         FileSet::new(&inputs).read(reader).filter(|(_, stack)| !stack.servers.is_empty())
     }
 
-    /// See [`Stack::other_containers`]: those of its files as `reader` has them.
+    /// Reads its files from `reader`, and returns the containers without a server: see [`Stack::other_containers`].
     pub(crate) fn other_containers_in(&self, reader: &ConfinedReader) -> BTreeSet<PathBuf> {
         let inputs: Vec<_> = self.inputs.iter().filter_map(|input| input.in_revision(reader)).collect();
         let files = ServerConfigReader::new(reader);

@@ -84,7 +84,8 @@ impl Environment {
                 .filter_map(|(path, bytes)| Some((path.display().to_string(), bytes.as_deref()?)));
             files.chain(variables).collect::<BTreeSet<_>>()
         };
-        let (old, new) = (old.map_or_default(files_of), files_of(self));
+        let old = old.map_or_default(files_of);
+        let new = files_of(self);
         let mut edited: Vec<_> = old.symmetric_difference(&new).collect();
         // An edit can make a server read a file, or stop reading it, without touching that file.
         edited.retain(|(name, _)| changed.binary_search(&name.into()).is_ok());

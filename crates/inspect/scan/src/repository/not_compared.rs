@@ -160,8 +160,8 @@ fn is_incomplete(stack: &Stack, file: &Path) -> bool {
     stack.is_cut_short || has_stray || (has_gap && !declarations.any(is_in_file))
 }
 
-/// Whether a server may get settings from `file` that the comparison lacks: it is a template, or an image has it, and
-/// leaves it to the command of its containers whether to load it.
+/// Whether a server may get settings from `file` that were not compared. That is so for a template, and for a file that
+/// an image contains but does not load: the command of a container may still name it.
 fn may_load_unseen(environment: &Environment, file: &Path) -> bool {
     let Content::Files(stack) = &environment.content else { return false };
     let mut servers = stack.servers.iter();
