@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cachewright_model::Model;
+use rayon::prelude::*;
 use serde::Serialize;
 
 use super::MANIFEST;
@@ -40,7 +41,7 @@ struct ManifestEntry<'a> {
 /// The manifest that lists `files`.
 pub fn render_manifest(model: &Model, files: &[Artifact]) -> Artifact {
     // One line for each file, so that a diff has a line for each changed file.
-    let lines: Vec<String> = files.iter().map(entry_json).collect();
+    let lines: Vec<String> = files.par_iter().map(entry_json).collect();
     let json = format!(
         "{{\n  \"format\": {FORMAT_VERSION},\n  \"spec\": {},\n  \"versions\": {},\n  \"files\": [\n    {}\n  ]\n}}\n",
         to_json(&model.name),

@@ -16,6 +16,7 @@ use cachewright_model::Model;
 use cap_std::fs::{
     Dir, DirBuilder, DirBuilderExt, FileType, OpenOptions, OpenOptionsExt, Permissions, PermissionsExt,
 };
+use rayon::prelude::*;
 use rustix::fs::{Access, AtFlags, accessat};
 
 use super::compare::{ChangedFile, compare_dir};
@@ -139,14 +140,14 @@ fn prepare_work_dir(dir: &OutputDir) -> io::Result<()> {
 }
 
 fn stage_files(dir: &OutputDir, files: &[ChangedFile<'_>]) -> Result<(), OutputError> {
-    for siblings in files.chunk_by(|a, b| parent(&a.new.path) == parent(&b.new.path)) {
+    files.par_chunk_by(|a, b| parent(&a.new.path) == parent(&b.new.path)).try_for_each(|siblings| {
         let first = &siblings[0].new.path;
         let parent = create_staged_parent(dir, first).map_err(dir.io_error_context("write", first))?;
         for file in siblings {
             create_file(&parent, file.new).map_err(dir.io_error_context("write", &file.new.path))?;
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 fn create_staged_parent(dir: &OutputDir, file: &str) -> io::Result<Dir> {
