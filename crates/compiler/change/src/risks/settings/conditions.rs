@@ -68,10 +68,18 @@ fn listens_on(addresses: &[String], address: &str) -> bool {
     addresses.iter().any(|own| own == address || own == wildcard)
 }
 
-/// Whether the server still listens on every old address.
+/// Whether the server still listens on every old address, apart from what [`keeps_ipv6`] is about.
 pub(super) fn keeps_addresses(old: &ConfigValue, new: &ConfigValue) -> bool {
     let Some((old, new)) = addresses(old).zip(addresses(new)) else { return false };
-    old.iter().all(|address| listens_on(&new, address))
+    let keeps_all_of_ipv4 = [&old, &new].iter().all(|addresses| listens_on(addresses, "0.0.0.0"));
+    keeps_all_of_ipv4 || old.iter().all(|address| listens_on(&new, address))
+}
+
+/// False if a server that goes on listening on all of IPv4 loses an address, as when `0.0.0.0` replaces the default.
+pub(super) fn keeps_ipv6(old: &ConfigValue, new: &ConfigValue) -> bool {
+    let lists = addresses(old).zip(addresses(new));
+    !keeps_addresses(old, new)
+        || lists.is_some_and(|(old, new)| old.iter().all(|address| listens_on(&new, address)))
 }
 
 /// Whether the new addresses expose the server no more than the old ones. A move to another address of the same kind

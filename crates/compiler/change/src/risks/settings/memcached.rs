@@ -11,12 +11,12 @@ use cachewright_servers::value::Value;
 
 use super::conditions::{
     changes_to_empty, changes_to_no, changes_to_non_empty, changes_to_yes, gains_no_bits, keeps_addresses,
-    limit_not_lowered, never_safe, not_lowered, not_raised, number, reaches_no_further, was_closed,
-    was_empty,
+    keeps_ipv6, limit_not_lowered, never_safe, not_lowered, not_raised, number, reaches_no_further,
+    was_closed, was_empty,
 };
 use super::{
-    FEWER_LOCAL_USERS, MORE_ADDRESSES, MORE_LOCAL_USERS, NO_CERTIFICATE, OTHER_AUTHORITY, OTHER_CERTIFICATE,
-    OTHER_TLS, RiskyChange,
+    FEWER_LOCAL_USERS, MORE_ADDRESSES, MORE_LOCAL_USERS, NO_CERTIFICATE, NO_IPV6, OTHER_AUTHORITY,
+    OTHER_CERTIFICATE, OTHER_TLS, RiskyChange,
 };
 use crate::Risk;
 use crate::risks::{NEW_ADDRESS, NO_PASSWORD, NO_TLS, NO_TLS_RISKS, OTHER_CODE, OTHER_SYSTEM_USER};
@@ -79,6 +79,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
         risks: &[Risk::Lockout],
         warning: NEW_ADDRESS,
     },
+    RiskyChange { settings: &[LISTEN], is_safe: keeps_ipv6, risks: &[Risk::Lockout], warning: NO_IPV6 },
     RiskyChange {
         settings: &[PORT],
         is_safe: |old, new| !was_closed(old, new),

@@ -21,6 +21,7 @@ pub const DATA_SETTINGS: [&str; 7] =
     [APPENDONLY, APPENDDIRNAME, APPENDFILENAME, CLUSTER_DATABASES, DATABASES, DBFILENAME, DIR];
 
 const MORE_ADDRESSES: &str = "the server listens on more addresses; check who can reach them";
+const NO_IPV6: &str = "clients that use IPv6 may no longer connect; see who is connected";
 const MORE_LOCAL_USERS: &str = "more users of the host can connect to the socket; check which users";
 const FEWER_LOCAL_USERS: &str =
     "some users of the host can no longer connect to the socket; see who is connected";

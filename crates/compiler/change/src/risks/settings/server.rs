@@ -39,13 +39,13 @@ use cachewright_servers::value::Value;
 
 use super::conditions::{
     changes_to_empty, changes_to_no, changes_to_non_empty, changes_to_yes, evicts_same_keys,
-    fits_min_file_limit, gains_no_bits, keeps_addresses, keeps_all_events, keyword, limit_not_lowered,
-    limit_not_raised, moves_up, names_no_server_file, never_safe, not_lowered, not_raised, not_zero, number,
-    reaches_no_further, saves_as_often, was_closed, was_empty,
+    fits_min_file_limit, gains_no_bits, keeps_addresses, keeps_all_events, keeps_ipv6, keyword,
+    limit_not_lowered, limit_not_raised, moves_up, names_no_server_file, never_safe, not_lowered, not_raised,
+    not_zero, number, reaches_no_further, saves_as_often, was_closed, was_empty,
 };
 use super::{
-    FEWER_LOCAL_USERS, LATER_FAILOVER, MORE_ADDRESSES, MORE_LOCAL_USERS, NO_CERTIFICATE, OTHER_AUTHORITY,
-    OTHER_CERTIFICATE, OTHER_TLS, RiskyChange,
+    FEWER_LOCAL_USERS, LATER_FAILOVER, MORE_ADDRESSES, MORE_LOCAL_USERS, NO_CERTIFICATE, NO_IPV6,
+    OTHER_AUTHORITY, OTHER_CERTIFICATE, OTHER_TLS, RiskyChange,
 };
 use crate::risks::{NEW_ADDRESS, NO_PASSWORD, NO_TLS, NO_TLS_RISKS, OTHER_CODE};
 use crate::{REPLICATION_LOGIN, Risk};
@@ -282,6 +282,12 @@ pub(super) const RISKY: &[RiskyChange] = &[
         is_safe: keeps_addresses,
         risks: &[Risk::Lockout],
         warning: NEW_ADDRESS,
+    },
+    RiskyChange {
+        settings: &[BIND, RDMA_BIND],
+        is_safe: keeps_ipv6,
+        risks: &[Risk::Lockout],
+        warning: NO_IPV6,
     },
     RiskyChange {
         settings: &[
