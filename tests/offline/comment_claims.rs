@@ -848,7 +848,7 @@ fn a_port_in_the_values_of_a_generic_chart_is_no_server() {
     let values = "controllers: {main: {containers: {main: {image: {repository: redis, tag: 7.2.3}}}}}\n\
                   service: {main: {ports: {redis: {enabled: true, port: 6379}}}}\n";
     let comment = comment_between("values.yaml", values, &values.replace("7.2.3", "7.2.4"));
-    assert!(comment.contains("`main`") && !comment.contains("`redis`"), "{comment}");
+    assert!(comment.contains("`RELEASE`") && !comment.contains("`redis`"), "{comment}");
 }
 
 #[test]
@@ -895,4 +895,200 @@ fn an_edit_of_a_file_that_an_image_only_holds_is_named() {
         assert_eq!(comment.contains("2gb → 1gb"), is_loaded, "{comment}");
         assert_eq!(comment.contains("**Not compared:** `r/redis.conf`"), !is_loaded, "{comment}");
     }
+}
+
+const POD: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: store}
+spec:
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: store}}
+  template:
+    metadata: {labels: {app: store}}
+    spec:
+      containers:
+        - name: redis
+          image: redis:7.2.4
+          args: [--requirepass, $(PASSWORD)]
+          env: [{name: PASSWORD, valueFrom: {secretKeyRef: {name: store, key: password}}}]
+          volumeMounts: [{name: data, mountPath: /data}]
+      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+";
+
+/// The comment for an edit of a resource in the directory of [`POD`].
+fn comment_beside_pod(kind: &str, spec: &str, edit: &str) -> String {
+    let resource = format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: data}}\nspec: {spec}\n");
+    comment_for(&[("store.yaml", POD), ("other.yaml", &resource)], &format!("sed -i '{edit}' other.yaml"))
+}
+
+#[test]
+fn the_resources_around_a_pod_are_compared() {
+    let service = "{selector: {app: store}, type: ClusterIP, ports: [{port: 6379}]}";
+    assert_snapshot!(comment_beside_pod("Service", service, "s/ClusterIP/NodePort/"), @"
+    ### Risks
+
+    - **exposure** in `store` of `other.yaml`: published ports: more clients can reach the server; check who can, and that it needs a password
+
+    <details open><summary><code>other.yaml</code></summary>
+
+    | server | change | cost | edit |
+    |---|---|---|---|
+    | `store` | `published ports` `6379 (in the cluster) → 6379 (all interfaces)` | apply the Service, check first | `other.yaml:4` |
+
+    </details>
+    ");
+    assert_snapshot!(comment_beside_pod("Service", service, "s/type: ClusterIP/clusterIP: None/"), @"
+    ### Cache changes
+
+    - **manual** in `store` of `other.yaml`: Service: create it again; Kubernetes refuses an edit of `clusterIP`
+    ");
+    assert_snapshot!(comment_beside_pod("PersistentVolumeClaim", "{storageClassName: nfs}", "s/nfs/ssd/"), @"
+    ### Risks
+
+    - **data-loss** in `store` of `other.yaml`: PersistentVolumeClaim: Kubernetes refuses this edit of a bound claim, and a new claim may get an empty volume: copy the data first
+    ");
+    let policy =
+        "{podSelector: {matchLabels: {app: store}}, ingress: [{from: [{ipBlock: {cidr: 10.1.0.0/16}}]}]}";
+    assert_snapshot!(comment_beside_pod("NetworkPolicy", policy, "s/16/8/"), @"
+    ### Cache changes
+
+    - **check first** in `store` of `other.yaml`: NetworkPolicy: other clients may then reach the server, or its current ones may not; check whom the policy admits
+
+    <details open><summary><code>other.yaml</code></summary>
+
+    | server | change | cost |
+    |---|---|---|
+    | `store` | other edits: `NetworkPolicy` | no restart, check first |
+
+    </details>
+    ");
+}
+
+#[test]
+fn another_pod_with_the_same_variable_is_no_new_password() {
+    assert_snapshot!(comment_for(&[("store.yaml", POD)], "sed s/store/queue/g store.yaml >queue.yaml"), @"
+    ### Cache changes
+
+    - **warning** in `queue.yaml`: Redis 7.2.4 has serious known vulnerabilities `[vulnerable-version]`
+
+    **New servers**
+
+    - `queue.yaml`: `queue` on the network of its containers; needs a password; Redis 7.2.4; saves its data on a volume
+    ");
+}
+
+#[test]
+fn a_volume_without_the_data_loses_none() {
+    let old = COMPOSE.replace("old:/data", "old:/srv");
+    assert_snapshot!(comment_between("compose.yaml", &old, &old.replace("old:", "new:")), @"
+    ### Cache changes
+
+    - **check first** in `cache` of `compose.yaml`: volumes: the server then sees different files; check what is mounted
+
+    <details open><summary><code>compose.yaml</code></summary>
+
+    | server | change | cost | edit |
+    |---|---|---|---|
+    | `cache` | `volumes` `old:/srv, logs:/logs → new:/srv, logs:/logs` | restart, check first | `compose.yaml:6` |
+
+    </details>
+    ");
+}
+
+#[test]
+fn a_restart_that_turns_on_appendonly_loses_data() {
+    assert_snapshot!(comment_between("compose.yaml", COMPOSE, &COMPOSE.replace("--save", "--appendonly yes --save")), @"
+    ### Risks
+
+    - **data-loss** in `cache` of `compose.yaml`: appendonly: a server that restarts with `appendonly yes` ignores its snapshot, and starts empty: turn the setting on with CONFIG SET first
+
+    <details open><summary><code>compose.yaml</code></summary>
+
+    | server | change | cost | edit |
+    |---|---|---|---|
+    | `cache` | `appendonly` `no → yes` (run `CONFIG SET appendonly yes` before the restart, and wait until `aof_rewrite_in_progress` in INFO persistence is 0: a server that restarts without its append-only file starts without data) | restart, check first | `compose.yaml:4` |
+
+    </details>
+    ");
+}
+
+#[test]
+fn all_of_ipv4_only_locks_out_ipv6() {
+    assert_snapshot!(comment_between("compose.yaml", COMPOSE, &COMPOSE.replace("--save", "--bind 0.0.0.0 --save")), @"
+    ### Risks
+
+    - **lockout** in `cache` of `compose.yaml`: bind: clients that use IPv6 may no longer connect; see who is connected
+
+    <details open><summary><code>compose.yaml</code></summary>
+
+    | server | change | cost | edit |
+    |---|---|---|---|
+    | `cache` | `bind` `* -::* → 0.0.0.0` | restart, check first | `compose.yaml:4` |
+
+    </details>
+    ");
+}
+
+#[test]
+fn an_edit_below_the_name_of_a_server_is_named() {
+    let files = [
+        ("falco.yaml.gotmpl", "webui:\n  redis:\n    size: 1\n  replicas: 1\n"),
+        ("charts.yaml", "charts:\n- version: 1\n  name: redis\n"),
+        ("others.yaml", "charts:\n- name: redis\n- name: web\n  version: 1\n"),
+        ("defaults.env", "REDIS_IMAGE=redis:7.1\n"),
+        ("Dockerfile", "FROM debian\nRUN make -C redis-7.1\n"),
+    ];
+    assert_snapshot!(comment_for(&files, "sed -i s/1/2/ *"), @"
+    ### Cache changes
+
+    **Not compared:** `Dockerfile`, `charts.yaml`, `defaults.env`, `falco.yaml.gotmpl`
+    ");
+}
+
+#[test]
+fn a_setting_that_a_script_may_write_is_not_absent() {
+    let old = "services:
+  cache:
+    image: redis:7.2.4
+    command: sh -c 'echo cluster-enabled yes >/tmp/a.conf; exec redis-server /tmp/a.conf'
+";
+    let new = old.replace(
+        "echo cluster-enabled yes >",
+        "touch /tmp/a.conf; [ -n \"$$(hostname -d)\" ] && echo cluster-enabled yes >>",
+    );
+    assert_snapshot!(comment_between("compose.yaml", old, &new), @"
+    ### Cache changes
+
+    **Partly compared**
+
+    - `compose.yaml`: `cache` is only partly checked: `cluster-enabled` depends on a condition that is only known at run time
+
+    <details open><summary><code>compose.yaml</code></summary>
+
+    | server | change | cost |
+    |---|---|---|
+    | `cache` | `cluster-enabled` `yes → (not set here)` | restart, not assessed |
+    | `cache` | other edits: `command` | restart, not assessed |
+
+    </details>
+    ");
+}
+
+#[test]
+fn a_password_that_moves_into_a_variable_may_stay_the_same() {
+    let old = COMPOSE.replace("--save", "--requirepass hunter2 --save");
+    assert_snapshot!(comment_between("compose.yaml", &old, &old.replace("hunter2", "${PASSWORD}")), @"
+    ### Cache changes
+
+    - **check first** in `cache` of `compose.yaml`: requirepass: if this changes a password, make sure that all clients have the new one
+    - **warning** in `compose.yaml`: `PASSWORD` has no value in this project: unless the shell sets it, the server does not start `[unset-variable]`
+
+    <details open><summary><code>compose.yaml</code></summary>
+
+    | server | change | cost | edit |
+    |---|---|---|---|
+    | `cache` | `requirepass` new secret | restart, check first | `compose.yaml:4` |
+
+    </details>
+    ");
 }

@@ -30,6 +30,7 @@ mod json_fields;
 mod later_harm;
 mod laws;
 mod limits;
+mod other_templates;
 mod output;
 mod platform_names;
 mod platforms;

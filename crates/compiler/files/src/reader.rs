@@ -209,6 +209,7 @@ impl ConfinedReader {
         if let Some(tree) = self.revision_containing(&real_path) {
             let mut files = tree.list(&real_path)?;
             files.retain(|path| path.matches('/').count() < depth);
+            files.sort();
             return Ok(files);
         }
         let (root, relative) = self.open_root(&real_path)?;
@@ -227,6 +228,8 @@ impl ConfinedReader {
                 }
             }
         }
+        // The order must not depend on the file system, or a revision and the working tree would seem to differ.
+        files.sort();
         Ok(files)
     }
 

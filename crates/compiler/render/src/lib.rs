@@ -88,7 +88,7 @@ pub use self::node_layout::{
 };
 pub use self::renderer::{FileLocation, Renderer};
 pub use self::server_conf::conf_file_name;
-pub use self::templates::{FILTERS, Template, environment};
+pub use self::templates::{FILTERS, Template, environment, untrusted_environment};
 pub use self::unit_dirs::{UnitDirs, normalize};
 pub use self::users_acl::password_index;
 

@@ -68,7 +68,7 @@ impl RepositoryFiles for ServerConfigReader<'_> {
             }
         })?;
         let text = match kind {
-            FileKind::Manifest | FileKind::Values => text.content(),
+            FileKind::Manifest | FileKind::Values | FileKind::Template => text.content(),
             FileKind::ServerConfig | FileKind::Script | FileKind::Confidential => text.verbatim().into(),
         };
         self.bytes_read.update(|total| total + text.len() as u64);
@@ -107,6 +107,7 @@ fn expect_kind(kind: FileKind, real_path: &Path, text: &str) -> Result<(), FileE
         FileKind::Script => expect_script(real_path, text),
         FileKind::Manifest => expect_manifest(real_path, text),
         FileKind::Values => expect_values(real_path),
+        FileKind::Template => expect_template(real_path),
         // It is never printed, so it may contain anything.
         FileKind::Confidential => Ok(()),
     }
@@ -156,11 +157,23 @@ fn expect_manifest(real_path: &Path, text: &str) -> Result<(), FileError> {
 
 /// Accepts any YAML file. Diagnostics only point at the keys that a chart reads, and a syntax error is not quoted.
 fn expect_values(real_path: &Path) -> Result<(), FileError> {
-    if real_path.ends_with("Chart.lock") {
+    if real_path.ends_with("Chart.lock") || real_path.ends_with("requirements.lock") {
         return Ok(());
     }
     let is_yaml = matches!(extension(real_path), "yaml" | "yml" | "gotmpl");
     is_yaml.ok_or(FileError::UnexpectedContent("the values of a chart"))
+}
+
+/// Accepts a file that was recognized by its name, unless that is the name of a symlink to another kind of file.
+pub(crate) fn expect_same_name(real_path: &Path, name: &Path) -> Result<(), FileError> {
+    (real_path.file_name() == name.file_name()).ok_or(FileError::UnexpectedContent("a template"))
+}
+
+/// Accepts the templates of a chart, but not a symlink from there to another file.
+fn expect_template(real_path: &Path) -> Result<(), FileError> {
+    let is_template = real_path.iter().any(|part| part == "templates")
+        && matches!(extension(real_path), "yaml" | "yml" | "tpl");
+    is_template.ok_or(FileError::UnexpectedContent("the template of a chart"))
 }
 
 #[cfg(test)]

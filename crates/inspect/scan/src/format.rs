@@ -22,6 +22,8 @@ pub enum InputFormat {
     Managed,
     /// A server's own file, of any [`ConfigKind`].
     Conf,
+    /// A template of such a file, of a Compose file or of manifests. Only `diff` reads those.
+    Template,
 }
 
 /// Top-level keys of CI pipelines, whose `services` and `include` are not those of Compose.

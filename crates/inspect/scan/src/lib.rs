@@ -71,6 +71,7 @@
 //! | a command in start scripts | `schemas/shell.toml` |
 //! | an operator | its templates in `schemas/operators.toml`, and a file in `readers/kubernetes/operators/` |
 //! | a Helm chart | `schemas/charts.toml`, its template in `templates/charts/`, and that name in `readers/helm/template.rs` |
+//! | a function of Helm, for charts in the repository | `readers/helm/go_template/` |
 //! | the files or the API of a managed service | nothing here: its directory in `cachewright_platforms` |
 //! | which whole files a server accepts | `conf_check.rs` |
 //! | what counts as a secret in other people's files | `conceal/` |

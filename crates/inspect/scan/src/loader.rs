@@ -45,6 +45,8 @@ pub enum FileKind {
     Manifest,
     /// The values of a Helm chart, which can have any keys.
     Values,
+    /// A template of a chart.
+    Template,
     /// Any text, such as an env file or a password file. It is never printed.
     Confidential,
 }
@@ -59,6 +61,14 @@ pub enum ReadError {
     WrongKind(String),
     #[error("{0}")]
     Unavailable(String),
+}
+
+/// What has become of the templates in the repository that the readers have tried to run. The worst outcome counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Templates {
+    None,
+    Rendered,
+    Failed,
 }
 
 /// Loads the files of one [`Stack`](crate::Stack), each of them once.
@@ -77,6 +87,9 @@ pub struct Loader<'a> {
     pub(super) is_cut_short: bool,
     /// See [`crate::Stack::other_containers`].
     pub(super) other_containers: BTreeSet<PathBuf>,
+    /// See [`crate::Stack::unfollowed`].
+    pub(super) unfollowed: Vec<Span>,
+    pub(super) templates: Templates,
     loaded: BTreeMap<PathBuf, MappedText>,
 }
 
@@ -92,8 +105,20 @@ impl<'a> Loader<'a> {
             has_confidential_input: false,
             is_cut_short: false,
             other_containers: BTreeSet::new(),
+            unfollowed: Vec::new(),
+            templates: Templates::None,
             loaded: BTreeMap::new(),
         }
+    }
+
+    /// Runs `read`, and forgets the files that it has loaded if it returns `None`.
+    pub(crate) fn attempt<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+        let before = (self.sources.clone(), self.loaded.clone(), self.diagnostics.clone());
+        let result = read(self);
+        if result.is_none() {
+            (self.sources, self.loaded, self.diagnostics) = before;
+        }
+        result
     }
 
     /// Registers a file that the caller has read, and marks its passwords.

@@ -10,7 +10,7 @@ use cachewright_model::spec::MemoryFiles;
 
 use super::ExistingServer;
 use super::conceal::release_public_text;
-use crate::loader::Loader;
+use crate::loader::{Loader, Templates};
 
 /// Servers whose files belong together, such as those of one Compose project.
 #[derive(Debug, Clone, Default)]
@@ -30,6 +30,10 @@ pub struct Stack {
     pub is_cut_short: bool,
     /// The containers in which no server was found, named as a server would be. Their images may still run one.
     pub other_containers: BTreeSet<PathBuf>,
+    /// What is about a server in templates and their values, but has not gone into anything that is compared.
+    pub unfollowed: Vec<Span>,
+    /// Whether it is the output of templates in the repository, which we have run.
+    pub is_rendered: bool,
 }
 
 impl Stack {
@@ -52,6 +56,8 @@ impl Loader<'_> {
             diagnostics: self.diagnostics,
             is_cut_short: self.is_cut_short,
             other_containers: self.other_containers,
+            unfollowed: self.unfollowed,
+            is_rendered: self.templates == Templates::Rendered,
             ..Stack::default()
         }
     }

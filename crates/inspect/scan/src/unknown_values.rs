@@ -3,11 +3,15 @@
 //! Readers leave a placeholder such as `${MAXMEMORY}` for such a value. Each becomes an [`Unknown`], so that rules skip the
 //! setting and the report says that the server is only partly checked. Passwords are exempt: an unknown one is still a password.
 
+use std::borrow::Cow;
+use std::sync::LazyLock;
+
 use cachewright_diagnostic::{MappedText, Provenance, SourceId, Sources, Span};
 use cachewright_model::{Unknown, UnknownScope};
 use cachewright_servers::catalog::memcached;
 use cachewright_servers::names::{INCLUDE, USER};
 use cachewright_servers::text::conf::{Arg, ConfDirective, ConfDoc};
+use regex::Regex;
 
 use super::conceal::passwords::is_password;
 use super::{ConfigKind, ExistingServer};
@@ -66,6 +70,14 @@ impl ExistingServer {
         Some(Unknown::new(scope, variable.span(), reason))
     }
 
+    /// The variable that has the whole value of a setting, if that is only known at run time.
+    pub fn variable_of(&self, name: &str, sources: &Sources) -> Option<String> {
+        let (source, line) = self.last_line(&[name])?;
+        let [value] = line.args.as_slice() else { return None };
+        let variable = placeholder(sources, Sources::span(source, value.span.range()))?;
+        (variable.as_bytes() == value.value).then(|| without_numbers(&variable).0.into_owned())
+    }
+
     /// The span and the arguments of each `sentinel NAME` line, as written. Unlike parsed settings, these include lines with
     /// placeholders.
     pub fn sentinel_lines(&self, name: &'static str) -> impl Iterator<Item = (Span, &[Arg])> {
@@ -75,6 +87,15 @@ impl ExistingServer {
             has_name.then(|| (Sources::span(source, line.span().range()), args))
         })
     }
+}
+
+/// What to compare to find an edit of a text. `${PASSWORD}` and `${PASSWORD_2}` are the same here: the number only tells apart
+/// the Secrets of one revision, so it changes with other containers.
+pub(crate) fn without_numbers(text: &MappedText) -> (Cow<'_, str>, bool) {
+    static NUMBER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"_[0-9]+\}").expect("the pattern is valid"));
+    let (text, is_unknown) = text.identity();
+    (if is_unknown { NUMBER.replace_all(text, "}") } else { text.into() }, is_unknown)
 }
 
 /// Whether only the identity of a server is unknown. A variable is how each pod or host gets its own, so that is no gap.

@@ -67,6 +67,28 @@ pub(super) fn runtime_changes(
             "depends_on" | "profiles" | "pull_policy" => {
                 change.action(Action::ByService("no restart".to_owned()))
             }
+            // The readers could not tell which port it is.
+            "ports"
+                if !new.platform.has_pods()
+                    && edits.iter().all(|edit| edit.top_key() != key || edit.old.is_none()) =>
+            {
+                change.risky(Harm::WiderReach.hazard())
+            }
+            // The mounts and the addresses of the pod show a resource that comes or goes.
+            Runtime::CLAIM | Runtime::SERVICE if edit.old.is_none() || edit.new.is_none() => continue,
+            Runtime::CLAIM => change
+                .action(Action::Manual("create it again".to_owned()))
+                .risky(Harm::ReplacedClaim.hazard()),
+            Runtime::SERVICE => {
+                let action = Action::Manual("create it again".to_owned());
+                Change {
+                    hazard: None,
+                    ..change.action(action).note("Kubernetes refuses an edit of `clusterIP`")
+                }
+            }
+            Runtime::NETWORK_POLICY => {
+                change.action(Action::ByService("no restart".to_owned())).risky(Harm::OtherPolicy.hazard())
+            }
             "networks" if leaves_network(old, new) => change.risky(Harm::LeftNetwork.hazard()),
             _ => change,
         });

@@ -140,6 +140,7 @@ impl RuntimePart {
         let (old, _) = old_side;
         let (new, _) = new_side;
         match self {
+            Self::MemoryLimit if self.entries(old).is_empty() => vec![Harm::LessMemory],
             Self::MemoryLimit if old.limits.unread_memory.or(new.limits.unread_memory).is_some() => {
                 vec![Harm::UnknownValue]
             }
@@ -299,7 +300,10 @@ fn has_all<'a>(entries: &[Entry<'a>], others: &[Entry<'a>]) -> bool {
 /// All others are quoted from the file, which does not reveal the value of a variable.
 fn shown(entries: &[Entry<'_>], (runtime, sources): Side<'_>) -> ComparedValue {
     let is_public = |span: &Span| !sources.slice(*span).contains('$') && !sources.mapped(*span).is_secret();
+    // `64m` is 0.064 bytes, which has no other name.
+    let is_fraction = |entry: &Entry<'_>| matches!(entry.value, RuntimeValue::Limit(..1024));
     if entries.is_empty()
+        || entries.iter().any(is_fraction)
         || !runtime.platform.has_pods()
         || !entries.iter().flat_map(|entry| &entry.spans).all(is_public)
     {
@@ -422,12 +426,19 @@ fn reach(runtime: &Runtime) -> Option<PortScope> {
 
 /// Whether a port is no longer published, or only to fewer clients.
 fn loses_port(old: &Runtime, new: &Runtime) -> bool {
+    // A Service of any type still has its port in the cluster.
+    let stays_in_cluster = |port: &PublishedPort| {
+        let mut kept = new.network.services.iter().flat_map(|service| &service.ports);
+        port.scope == PortScope::Cluster
+            && kept.any(|(own, target)| Some(*own) == port.published && *target == port.target)
+    };
     !old.network.ports.iter().all(|before| {
-        new.network.ports.iter().any(|after| {
-            after.published == before.published
-                && after.is_udp == before.is_udp
-                && after.scope >= before.scope
-        })
+        stays_in_cluster(before)
+            || new.network.ports.iter().any(|after| {
+                after.published == before.published
+                    && after.is_udp == before.is_udp
+                    && after.scope >= before.scope
+            })
     })
 }
 

@@ -63,6 +63,7 @@ pub enum Harm {
     LostCompactionRules,
     EmptyStore,
     UnmountedData,
+    MissingAof,
     EmptyPrimary,
     Unmonitored,
     OtherPurpose,
@@ -94,12 +95,14 @@ pub enum Harm {
     FewerFiles,
     OtherVolume,
     TemporaryVolume,
+    ReplacedClaim,
     OtherProject,
     OtherSecret,
     WiderReach,
     LostPort,
     LostName,
     LeftNetwork,
+    OtherPolicy,
     // Keyspaces.
     MovedKeys,
     OtherFormat,
@@ -137,8 +140,10 @@ impl Harm {
             | Self::LostCompactionRules
             | Self::EmptyStore
             | Self::UnmountedData
+            | Self::MissingAof
             | Self::OtherVolume
             | Self::TemporaryVolume
+            | Self::ReplacedClaim
             | Self::LeftBehindData
             | Self::OtherProject => Some(Risk::DataLoss),
             Self::NotAssessed
@@ -179,6 +184,7 @@ impl Harm {
             | Self::OtherSecret
             | Self::WritableRoot
             | Self::LeftNetwork
+            | Self::OtherPolicy
             | Self::MovedKeys
             | Self::OtherFormat
             | Self::MovedCache
@@ -290,6 +296,10 @@ impl Harm {
                 "the server saves its data inside its container, so a new container starts empty: copy the data into a \
                  volume first"
             }
+            Self::MissingAof => {
+                "a server that restarts with `appendonly yes` ignores its snapshot, and starts empty: turn the setting on \
+                 with CONFIG SET first"
+            }
             Self::EmptyPrimary => {
                 "the replicas of a primary that restarts empty become empty too: fail over first"
             }
@@ -325,6 +335,9 @@ impl Harm {
             Self::TemporaryVolume => {
                 "a persistent volume becomes temporary: if the server keeps its data there, it starts empty, and loses its data whenever its pod or container is replaced"
             }
+            Self::ReplacedClaim => {
+                "Kubernetes refuses this edit of a bound claim, and a new claim may get an empty volume: copy the data first"
+            }
             Self::OtherVolume => {
                 "the server then loads what is in the new place, or starts empty; check that the right data is there"
             }
@@ -341,6 +354,9 @@ impl Harm {
             Self::LostName => NEW_ADDRESS,
             Self::LeftNetwork => {
                 "clients on a network that the server leaves can no longer connect; check which networks they are on"
+            }
+            Self::OtherPolicy => {
+                "other clients may then reach the server, or its current ones may not; check whom the policy admits"
             }
             Self::MovedKeys => "the application no longer finds the existing keys: copy those that it needs",
             Self::OtherFormat => "the existing keys have the old format: give the keyspace a new prefix",

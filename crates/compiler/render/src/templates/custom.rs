@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, MASK, Sources, builtin, closest_match};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, MASK, SourceId, Sources, builtin, closest_match};
 use cachewright_model::spec::secrets::mentions_secret;
-use cachewright_model::spec::{ArtifactScope, TemplateDir};
+use cachewright_model::spec::{ArtifactScope, TemplateDir, TemplateFile};
 use cachewright_model::{CustomTemplates, Model};
 use minijinja::{Environment, ErrorKind, Value, context};
 
@@ -39,6 +39,13 @@ pub(super) fn environment<'t>() -> Result<Environment<'t>, minijinja::Error> {
     environment.set_debug(true);
     forbidden::install_runtime_checks(&mut environment);
     Ok(environment)
+}
+
+/// The same limits for a template of another tool. `None` if it is too complex to be compiled safely.
+pub fn untrusted_environment(template: &str, source: SourceId) -> Option<Environment<'static>> {
+    let environment = environment().ok()?;
+    let file = TemplateFile { name: String::new(), source, text: template.into() };
+    TemplateUses::read(&file, environment.syntax()).limit_exceeded_at.is_none().then_some(environment)
 }
 
 impl<'m> CustomRenderer<'m> {

@@ -15,6 +15,7 @@ mod filters;
 mod forbidden;
 mod uses;
 
+pub use self::custom::untrusted_environment;
 pub(super) use self::custom::{CustomRenderer, check};
 pub use self::filters::FILTERS;
 

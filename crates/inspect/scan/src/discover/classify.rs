@@ -29,7 +29,15 @@ pub(super) enum FileClass {
 /// Forks of Redis and similar servers. Their files look like a redis.conf, but have other directives.
 const FORKS: [&str; 6] = ["keydb", "kvrocks", "dragonfly", "tendis", "disque", "redict"];
 /// The Kubernetes resources that can complete a workload in another file.
-const COMPANION_KINDS: [&str; 5] = ["Secret", "ConfigMap", "Service", "Kustomization", "HelmRepository"];
+const COMPANION_KINDS: [&str; 7] = [
+    "Secret",
+    "ConfigMap",
+    "Service",
+    "NetworkPolicy",
+    "PersistentVolumeClaim",
+    "Kustomization",
+    "HelmRepository",
+];
 /// How much of a file is searched for the keys that the manifest of `render` starts with.
 const HEADER_BYTES: usize = 512;
 

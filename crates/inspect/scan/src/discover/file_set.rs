@@ -20,6 +20,7 @@ use super::{InputText, names_development, parent};
 use crate::config_kind::has_server_name;
 use crate::confined::ServerConfigReader;
 use crate::glance::{extension, file_name, mentions_server};
+use crate::loader::Templates;
 use crate::readers::unit_label;
 use crate::{
     ExistingServer, InputFormat, Loader, RepositoryFiles, Stack, compose_projects, is_compose_override,
@@ -136,15 +137,19 @@ impl FileSet {
         FileSet::new(&inputs).read(reader).filter(|(_, stack)| !stack.servers.is_empty())
     }
 
-    /// Reads its files from `reader`, and returns the containers without a server: see [`Stack::other_containers`].
-    pub(crate) fn other_containers_in(&self, reader: &ConfinedReader) -> BTreeSet<PathBuf> {
+    /// Reads its files from a revision in which the search found no server in them, and returns whether they may run one of
+    /// `servers` all the same: in an image that we do not recognize, or from a chart that we cannot render.
+    pub(crate) fn may_hide(&self, servers: &[ExistingServer], reader: &ConfinedReader) -> bool {
         let inputs: Vec<_> = self.inputs.iter().filter_map(|input| input.in_revision(reader)).collect();
         let files = ServerConfigReader::new(reader);
         let mut loader = Loader::new(&files);
-        if !inputs.is_empty() {
-            FileSet::new(&inputs).read_into(&mut loader);
+        if inputs.is_empty() {
+            return false;
         }
-        loader.other_containers
+        let found = FileSet::new(&inputs).read_into(&mut loader);
+        (self.format() == InputFormat::HelmValues && !found.is_empty())
+            || loader.templates == Templates::Failed
+            || servers.iter().any(|server| loader.other_containers.contains(server.path()))
     }
 
     /// Filters the findings of files in which no server was found. A mistake may be what hides it.

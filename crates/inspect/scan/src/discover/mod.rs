@@ -22,7 +22,7 @@ use self::classify::{FileClass, classify, is_candidate};
 pub(crate) use self::file_set::{FileSet, remove_alternatives};
 pub use self::unread::{UnreadFile, UnreadReason};
 use crate::config_kind::has_server_name;
-use crate::confined::{ServerConfigReader, read_config_input};
+use crate::confined::{ServerConfigReader, expect_same_name, read_config_input};
 use crate::glance::{extension, file_name};
 use crate::input::InputError;
 use crate::{FileKind, InputFormat, RepositoryFiles, Stack, UnsupportedFormat, normalize};
@@ -193,6 +193,22 @@ impl Discovery {
         Ok(inputs)
     }
 
+    /// Also reads the templates among the unread files, as far as that is possible without their variables.
+    pub(crate) fn read_templates(&mut self, reader: &ConfinedReader) {
+        let mut inputs = Vec::new();
+        for file in &self.unread {
+            if let UnreadReason::Unsupported(UnsupportedFormat::Jinja | UnsupportedFormat::Template) =
+                file.reason
+                && let Ok(text) =
+                    reader.read_text(&file.path, |real_path, _| expect_same_name(real_path, &file.path))
+            {
+                inputs.push(InputText::new(&file.path, &text, InputFormat::Template, reader));
+            }
+        }
+        let stacks = file_set::read_file_sets(InputFormat::Template, &inputs, reader);
+        self.stacks.extend(stacks.into_iter().filter(|(_, stack)| !stack.servers.is_empty()));
+    }
+
     /// Reads one format after the other, and leaves out the files that an earlier stack has used, such as a
     /// redis.conf that a Compose service mounts. Then removes the unread files that need no finding of their own.
     fn read_stacks(&mut self, reader: &ConfinedReader, mut inputs: Vec<InputText>) {
@@ -212,6 +228,14 @@ impl Discovery {
         // The finding for a partly checked server already covers the template that is mounted into it.
         self.unread
             .retain(|file| !self.stacks.iter().any(|(file_set, stack)| file.is_template_of(file_set, stack)));
+        let rendered = self.stacks.iter().filter(|(_, stack)| stack.is_rendered);
+        let rendered: BTreeSet<_> =
+            rendered.flat_map(|(_, stack)| stack.sources.iter()).map(|file| Path::new(&file.name)).collect();
+        self.unread.retain(|file| {
+            let is_read_requirements =
+                file.path.ends_with("requirements.yaml") && used.contains(&reader.canonical_path(&file.path));
+            !is_read_requirements && !rendered.contains(&*file.path)
+        });
         // One finding for each chart or module, and none for a file that a stack has already read: `insert` is false
         // for both.
         self.unread.retain(|file| used.insert(reader.canonical_path(file.unit())));

@@ -21,6 +21,7 @@ use super::shell::Invocation;
 use super::{Environment, FileSystem, Process, image_script, inspect, shell};
 use crate::glance::{extension, mentions_server};
 use crate::server::{exits_immediately, server_binary};
+use crate::unknown_values::without_numbers;
 use crate::{ConfigKind, ExistingServer, FileKind, Loader};
 
 /// An image's scripts and the user's may call each other without end.
@@ -421,7 +422,7 @@ impl Container {
         if !program.is_empty() {
             runtime.other_keys.add(Runtime::PROGRAM, program, span);
         }
-        let command: Vec<_> = self.own_args().map(MappedText::identity).collect();
+        let command: Vec<_> = self.own_args().map(without_numbers).collect();
         runtime.other_keys.add(Runtime::COMMAND, command, span);
     }
 
@@ -429,14 +430,15 @@ impl Container {
     fn record_environment(&self, runtime: &mut Runtime) {
         for (name, variable) in &self.env.variables {
             let span = variable.declared_at.unwrap_or(self.name.span());
+            let value = without_numbers(&variable.value);
             // A line of an env file may be a secret as a whole, so such variables are recorded together, without their
             // names. Those that can load other code are always named.
             let is_hidden = variable.declared_at.is_none() || variable.value.has(Provenance::Confidential);
             if is_hidden && !LOADER_VARIABLES.contains(&name.as_str()) {
-                runtime.other_keys.add(Runtime::ENVIRONMENT, (name, variable.value.identity()), span);
+                runtime.other_keys.add(Runtime::ENVIRONMENT, (name, value), span);
             } else {
                 let path = format!("{}.{name}", Runtime::ENVIRONMENT);
-                runtime.other_keys.add(&path, variable.value.identity(), span);
+                runtime.other_keys.add(&path, value, span);
             }
         }
     }

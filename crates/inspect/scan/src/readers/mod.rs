@@ -12,9 +12,12 @@ pub(crate) mod other_keys;
 mod placeholders;
 mod quantity;
 mod systemd;
+mod template;
+mod unfollowed;
 
 use std::path::Path;
 
+pub(super) use self::kubernetes::is_compared_kind;
 pub(super) use self::systemd::unit_label;
 use super::loader::InputFile;
 use super::{ExistingServer, InputFormat, Loader};
@@ -40,6 +43,7 @@ pub(super) fn read(
             Vec::new()
         }
         InputFormat::Conf => conf::read(inputs, loader),
+        InputFormat::Template => template::read(inputs, loader),
     }
 }
 

@@ -90,7 +90,7 @@ impl Environment {
         // An edit can make a server read a file, or stop reading it, without touching that file.
         edited.retain(|(name, _)| changed.binary_search(&name.into()).is_ok());
         let is_relevant = |(name, text): &&(String, &[u8])| {
-            self.format != Some(InputFormat::Kubernetes)
+            !matches!(self.format, Some(InputFormat::Kubernetes | InputFormat::HelmValues))
                 || crate::mentions_server(name)
                 || crate::mentions_server(text)
         };
@@ -122,28 +122,37 @@ impl Environment {
         unread: &[UnreadFile],
         changed: &[PathBuf],
     ) -> bool {
-        match self.format {
+        let (Some(file_set), Content::Files(stack)) = (&self.file_set, &self.content) else { return false };
+        // A chart that renders no server counts as unread, but `may_hide` tells that from a chart that cannot be rendered.
+        let is_other = |file: &&UnreadFile| !(stack.is_rendered && self.has_file(&file.path));
+        match file_set.format() {
             // They may have moved into a template, or out of one.
-            Some(_) if unread.iter().any(|file| changed.contains(&file.path)) => true,
+            _ if unread.iter().filter(is_other).any(|file| changed.contains(&file.path)) => true,
+            // Nothing says whether a template is used.
+            InputFormat::Template => true,
             // A values file does not say whether anything installs it.
-            Some(InputFormat::HelmValues) => true,
-            // These files say what they run, but a container may have an image that we do not recognize.
-            Some(InputFormat::Compose | InputFormat::Kubernetes) => {
-                let (Some(file_set), Content::Files(stack)) = (&self.file_set, &self.content) else {
-                    return false;
-                };
-                let others = file_set.other_containers_in(reader);
-                stack.servers.iter().any(|server| others.contains(server.path()))
+            InputFormat::HelmValues if !stack.is_rendered => true,
+            // These files say what they run.
+            InputFormat::Compose | InputFormat::Kubernetes | InputFormat::HelmValues => {
+                file_set.may_hide(&stack.servers, reader)
             }
-            None | Some(InputFormat::Managed) => false,
+            InputFormat::Managed => false,
             // Any other file is recognized by some of its lines, and only while no container uses it.
-            Some(_) => reader.read_bytes(&self.path).is_ok(),
+            _ => reader.read_bytes(&self.path).is_ok(),
         }
     }
 
     /// Whether a path from the top of the repository is one of its files.
     pub fn has_file(&self, path: &Path) -> bool {
         self.sources().iter().any(|source| path == &source.name)
+    }
+
+    pub(super) fn declares_server_in(&self, path: &Path) -> bool {
+        let Content::Files(stack) = &self.content else { return false };
+        let declarations = stack.servers.iter().map(|server| server.declaration.span);
+        // A release of a chart in the repository only refers to the templates that declare its servers.
+        (stack.is_rendered && self.has_file(path))
+            || declarations.into_iter().any(|span| path == stack.sources.locate(span).file)
     }
 
     pub(super) fn has_variable_file(&self, path: &Path) -> bool {

@@ -42,6 +42,8 @@ impl Revisions {
         let [old_reader, reader] = &readers;
         let mut old = discover(old_reader, &[".".into()], &Excludes::default());
         let mut new = discover(reader, &[".".into()], &Excludes::default());
+        old.read_templates(old_reader);
+        new.read_templates(reader);
         let mut changed = old_reader.changed_files().map_err(InputError::Revision)?;
         changed.sort();
 

@@ -38,9 +38,7 @@ pub(super) fn add_runtime_changes(
         if matches!(part, RuntimePart::Volumes) && new.is_modeled() && new.node.deployment.is_sentinel() {
             continue;
         }
-        if matches!(part, RuntimePart::Volumes)
-            && old.data_location().is_some_and(|place| Some(place) == new.data_location())
-        {
+        if matches!(part, RuntimePart::Volumes) && keeps_data_in_place(old, new) {
             change.hazard = Some(Harm::OtherMount.hazard());
         }
         changes.push(change);
@@ -73,6 +71,14 @@ pub(super) fn add_runtime_changes(
         }
         changes.dedup_by(|a, b| a.subject == b.subject && keys::is_only_named(a));
     }
+}
+
+/// Whether an edit of the volumes leaves the data where it is. Compose hands an anonymous volume on to the new container.
+fn keeps_data_in_place(old: &Side<'_>, new: &Side<'_>) -> bool {
+    let is_outside_of_volumes =
+        |side: &Side<'_>| !side.hides_settings() && (side.has_anonymous_volume() || side.has_no_volume());
+    old.data_location().is_some_and(|place| Some(place) == new.data_location())
+        || (is_outside_of_volumes(old) && is_outside_of_volumes(new))
 }
 
 /// The change of the names under which clients find a container. A namespace that only one side states is only a

@@ -16,7 +16,7 @@ use cachewright_model::{AnyNode, Topology};
 use cachewright_scan::ConfigKind;
 use cachewright_scan::existing::{Fleet, FleetMember};
 use cachewright_servers::catalog::Release;
-use cachewright_servers::names::{REPLICAOF, SLAVEOF};
+use cachewright_servers::names::{CLUSTER_ENABLED, REPLICAOF, SLAVEOF};
 
 pub(crate) use self::existence::REPLICAS;
 use self::existence::{adapt_removals, replicas_change};
@@ -115,7 +115,9 @@ fn shows_roles(fleet: &Fleet) -> bool {
             ConfigKind::Server => {
                 let has_unknown_primary =
                     upstream.is_none() && server.last_line(&[REPLICAOF, SLAVEOF]).is_some();
-                !server.may_set_unseen(REPLICAOF) && !has_unknown_primary
+                !server.may_set_unseen(REPLICAOF)
+                    && !server.may_set_unseen(CLUSTER_ENABLED)
+                    && !has_unknown_primary
             }
             ConfigKind::Sentinel => has_monitored,
             ConfigKind::Memcached | ConfigKind::Acl => true,

@@ -1,14 +1,15 @@
 //! All changes of one server that both inputs declare.
 
 use cachewright_change::order::restarts_empty;
-use cachewright_change::risks::Harm;
+use cachewright_change::risks::{DATA_SETTINGS, Harm};
 use cachewright_change::{Action, Change, ComparedValue, REPLICATION_LOGIN, Subject, enabling_setting};
 use cachewright_model::runtime::Runtime;
 use cachewright_scan::ConfigKind;
 use cachewright_servers::catalog::Release;
 use cachewright_servers::names::{
-    ACLFILE, INCLUDE, MAXMEMORY, MAXMEMORY_POLICY, PROTECTED_MODE, REPLICA_ANNOUNCE_IP, REPLICAOF,
-    TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE,
+    ACLFILE, APPENDONLY, CLUSTER_ENABLED, DATABASES, INCLUDE, MASTERAUTH, MAXMEMORY, MAXMEMORY_POLICY,
+    PROTECTED_MODE, REPLICA_ANNOUNCE_IP, REPLICAOF, REQUIREPASS, TLS_CA_CERT_FILE, TLS_CERT_FILE,
+    TLS_KEY_FILE,
 };
 
 use super::container::{add_runtime_changes, address_change};
@@ -42,24 +43,12 @@ pub(super) fn server_changes(
         changes.retain(|change| matches!(change.subject, Subject::User(_)));
     }
     let has_known_versions = adapt_to_versions([old, new], release, &mut changes);
-    changes.retain(|change| match &change.subject {
-        // A chart that we do not know has defaults of its own. Its edited values are listed instead.
-        subject if [old, new].iter().any(|side| side.is_guess() && side.assumes_default(subject)) => false,
-        // Neither file has this setting, and what could not be read may do the same as the image on the other side.
-        subject if old.assumes_default(subject) && new.is_from_image(subject) => false,
-        subject if new.assumes_default(subject) && old.is_from_image(subject) => false,
-        Subject::Setting(name) if name == REPLICAOF => old.is_like(new),
-        // Charts set the login for a primary even if there is none.
-        Subject::Setting(name) if REPLICATION_LOGIN.contains(&name.as_str()) => {
-            !(new.is_modeled() && new.is_alone())
-        }
-        Subject::Setting(name) if MADE_UP_SETTINGS.contains(&name.as_str()) => {
-            !old.is_modeled() && !new.is_modeled()
-        }
-        _ => true,
-    });
+    changes.retain(|change| is_established(&change.subject, [old, new], has_known_versions));
+    // If a server's password for its primary is its own, the risk of a new one is that of `requirepass`.
+    let shares_password =
+        [old, new].iter().all(|side| side.config.value(MASTERAUTH) == side.config.value(REQUIREPASS));
     for change in &mut changes {
-        mark_unread_users(change, [old, new]);
+        mark_unread_values(change, [old, new]);
         // The span is looked up by name, so this must come before the name is hidden.
         change.span = new.span_of(change);
         change.old_span = old.place_of(&change.subject);
@@ -70,8 +59,16 @@ pub(super) fn server_changes(
         // The files take effect together, and protected mode does nothing once clients need a login.
         let protects_nothing =
             change.is_setting(PROTECTED_MODE) && new.config.default_user_has_nopass() == Some(false);
-        if evicts_nothing || protects_nothing || (keeps_primary && change.is_setting(REPLICAOF)) {
+        let follows_password = shares_password && change.is_setting(MASTERAUTH);
+        if evicts_nothing
+            || protects_nothing
+            || follows_password
+            || (keeps_primary && change.is_setting(REPLICAOF))
+        {
             change.hazard = None;
+        }
+        if may_keep_password(change, [old, new]) {
+            change.hazard = Some(Harm::OtherSecret.hazard());
         }
         // What could not be read may turn the setting's feature on.
         if let Subject::Setting(name) = &change.subject
@@ -107,10 +104,18 @@ pub(super) fn server_changes(
         changes.push(restarts_empty(&new.node));
     }
     // The persistence settings may be among those that could not be read.
-    if old.hides_settings() && old.server.kind != ConfigKind::Memcached {
+    if old.hides_settings() && old.server.kind != ConfigKind::Memcached && !old.is_pod_without_volume() {
         changes.retain(|change| change.subject != Subject::Data);
     }
     for change in &mut changes {
+        let turns_on_aof = change.is_setting(APPENDONLY) && new.config.boolean(APPENDONLY) == Some(true);
+        if turns_on_aof && change.needs_restart() && change.live != ComparedValue::NotSetHere {
+            change.hazard = Some(Harm::MissingAof.hazard());
+        }
+        let is_about_data = DATA_SETTINGS.iter().any(|name| change.is_setting(name));
+        if is_about_data && change.hazard == Some(Harm::UnknownValue.hazard()) {
+            change.hazard = Some(Harm::UnknownData.hazard());
+        }
         // Whatever the new server does at its start, it cannot load files that it does not see.
         let moves_files =
             [Harm::OtherVolume, Harm::OtherProject].iter().any(|harm| change.hazard == Some(harm.hazard()));
@@ -135,16 +140,68 @@ pub(super) fn server_changes(
     changes
 }
 
-/// Shows a user as "(not set here)" if a part of the input that could not be read may declare it.
-fn mark_unread_users(change: &mut Change, [old, new]: [&Side<'_>; 2]) {
-    let Change { subject: subject @ Subject::User(_), live, wanted, access, hazard, .. } = change else {
-        return;
-    };
+/// False for a difference that only comes from what is assumed or made up about a side.
+fn is_established(subject: &Subject, [old, new]: [&Side<'_>; 2], has_known_versions: bool) -> bool {
+    match subject {
+        // A chart that we do not know has defaults of its own. Its edited values are listed instead.
+        subject if [old, new].iter().any(|side| side.is_guess() && side.assumes_default(subject)) => false,
+        // Neither file has this setting, and what could not be read may do the same as the image on the other side.
+        subject if old.assumes_default(subject) && new.is_from_image(subject) => false,
+        subject if new.assumes_default(subject) && old.is_from_image(subject) => false,
+        // A file alone has no version, so it does not get another one when a container starts to use it.
+        Subject::Version
+            if !has_known_versions && old.server.runtime.is_none() != new.server.runtime.is_none() =>
+        {
+            false
+        }
+        // If the variable now comes from another Secret, that is a change of the container.
+        Subject::Setting(name) if has_same_variable(name, [old, new]) => false,
+        // Its default depends on the mode.
+        Subject::Setting(name)
+            if name == DATABASES && [old, new].iter().any(|side| side.is_conditional(CLUSTER_ENABLED)) =>
+        {
+            [old, new].iter().any(|side| side.server.last_line(&[DATABASES]).is_some())
+        }
+        Subject::Setting(name) if name == REPLICAOF => old.is_like(new),
+        // Charts set the login for a primary even if there is none.
+        Subject::Setting(name) if REPLICATION_LOGIN.contains(&name.as_str()) => {
+            !((old.is_modeled() || new.is_modeled()) && new.is_alone())
+        }
+        Subject::Setting(name) if MADE_UP_SETTINGS.contains(&name.as_str()) => {
+            !old.is_modeled() && !new.is_modeled()
+        }
+        _ => true,
+    }
+}
+
+fn has_same_variable(setting: &str, sides: [&Side<'_>; 2]) -> bool {
+    let [old, new] = sides.map(|side| side.server.variable_of(setting, side.sources()));
+    old.is_some()
+        && old == new
+        && sides.iter().all(|side| side.container().is_some_and(|runtime| runtime.platform.has_pods()))
+}
+
+/// Shows a user as "(not set here)" if a part of the input that could not be read may declare it, and likewise a setting that a
+/// script only writes in some cases.
+fn mark_unread_values(change: &mut Change, [old, new]: [&Side<'_>; 2]) {
+    let Change { subject, live, wanted, access, hazard, .. } = change;
     for (value, side) in [(live, old), (wanted, new)] {
-        if side.assumes_default(subject) {
+        let is_unread = match &*subject {
+            Subject::User(_) => side.assumes_default(subject),
+            Subject::Setting(name) => side.is_conditional(name),
+            _ => false,
+        };
+        if is_unread {
             *value = ComparedValue::NotSetHere;
             *access = None;
             *hazard = hazard.take().map(|_| Harm::UnknownValue.hazard());
         }
     }
+}
+
+/// Whether one side has a password in a variable, and the other has one too. They may be the same.
+fn may_keep_password(change: &Change, sides: [&Side<'_>; 2]) -> bool {
+    change.is_setting(REQUIREPASS)
+        && sides.iter().all(|side| side.config.default_user_has_nopass() == Some(false))
+        && sides.iter().any(|side| side.server.variable_of(REQUIREPASS, side.sources()).is_some())
 }

@@ -12,7 +12,7 @@ use cachewright_diagnostic::{MappedText, Provenance, Sources, Span, Syntax};
 use cachewright_model::runtime::{
     DEFAULT_PORTS, Mount, NetworkMode, PublishedPort, Runtime, Storage, Values,
 };
-use cachewright_model::{AnyNode, Candidates, Origin, ServerConfig, SettingKey};
+use cachewright_model::{AnyNode, Candidates, Origin, ServerConfig, SettingKey, UnknownScope};
 use cachewright_scan::existing::{Fleet, FleetMember, stated_release};
 use cachewright_scan::{ConfigKind, ExistingServer};
 use cachewright_servers::catalog::Release;
@@ -65,6 +65,13 @@ impl<'m> Side<'m> {
             Subject::User(name) => self.hides_settings() && self.user_spans(name).is_empty(),
             _ => false,
         }
+    }
+
+    /// Whether a setting looks unset, but a script or a client may set it.
+    pub(super) fn is_conditional(&self, name: &str) -> bool {
+        !self.hides_settings()
+            && self.server.may_set_unseen(name)
+            && self.config.in_effect(name).origin == Origin::Default
     }
 
     /// Whether this is known to be the only server of its deployment. A bare image or an unknown chart may run any
@@ -224,7 +231,10 @@ impl<'m> Side<'m> {
 
     /// Whether it is a container whose data directory does not outlive it.
     pub(super) fn has_no_volume(&self) -> bool {
-        let Some((runtime, dir)) = self.container_and_data_dir() else { return false };
+        let Some((runtime, dir)) = self.container_and_data_dir() else {
+            // Wherever that directory is, a pod only has the volumes that it declares.
+            return self.is_pod_without_volume();
+        };
         let is_pod = runtime.platform.has_pods();
         match runtime.mount_containing(&dir).map(|mount| mount.storage) {
             // An image that we do not know may declare a volume.
@@ -232,6 +242,15 @@ impl<'m> Side<'m> {
             Some(Storage::Ephemeral) => is_pod,
             Some(storage) => storage == Storage::Memory,
         }
+    }
+
+    /// Whether it is a pod that certainly has no persistent volume, whatever its settings are.
+    pub(super) fn is_pod_without_volume(&self) -> bool {
+        let Some(runtime) = self.container() else { return false };
+        runtime.platform.has_pods()
+            && runtime.has_known_mounts()
+            && self.server.unknowns.iter().all(|unknown| unknown.scope != UnknownScope::Runtime)
+            && runtime.files.mounts.iter().all(|mount| mount.storage != Storage::Persistent)
     }
 
     pub(super) fn has_anonymous_volume(&self) -> bool {

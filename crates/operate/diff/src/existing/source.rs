@@ -39,7 +39,7 @@ pub(super) fn adapt_to_source(change: &mut Change, old: &Side<'_>, new: &Side<'_
             || values.is_some_and(|values| values.restarts_on_config)
         {
             change.action = Some(Action::Restart);
-        } else if values.is_some() || new.is_managed() {
+        } else if values.is_some() {
             change.action = Some(Action::ByService("as its chart or operator decides".to_owned()));
         }
     }

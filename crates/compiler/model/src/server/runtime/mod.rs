@@ -68,6 +68,11 @@ impl Runtime {
     pub const COMMAND: &'static str = "command";
     /// In [`Runtime::other_keys`], the variables from env files and Secrets. Other variables have paths below this key.
     pub const ENVIRONMENT: &'static str = "environment";
+    /// The key for the rules of the policies that select a pod.
+    pub const NETWORK_POLICY: &str = "NetworkPolicy";
+    /// The keys for the fields of its claims and its Services that cannot be edited.
+    pub const CLAIM: &str = "PersistentVolumeClaim";
+    pub const SERVICE: &str = "Service";
     /// In [`Runtime::other_keys`], the command line without the server and its options.
     pub const PROGRAM: &'static str = "program";
     /// In [`Runtime::other_keys`], the keys of a workload that cannot change once it exists.

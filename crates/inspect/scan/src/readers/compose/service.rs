@@ -269,6 +269,7 @@ fn set_limits(service: &Yaml, container: &mut Container) {
     let limits = &service["deploy"]["resources"]["limits"];
     let memory = limits["memory"].text().or(service["mem_limit"].text());
     if let Some(memory) = memory.filter(|memory| memory.has(Provenance::Unknown)) {
+        runtime.limits.unread_memory = Some(memory.span());
         let reason = "its memory limit depends on a variable";
         container.unknowns.push(Unknown::new(UnknownScope::Runtime, memory.span(), reason));
     }

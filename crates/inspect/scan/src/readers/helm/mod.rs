@@ -1,11 +1,14 @@
-//! Helm releases. For a chart that we know, a template turns the values into manifests, which `kubernetes` reads. Of other
-//! charts, only the settings in the values are checked.
+//! Helm releases. For a chart that we know, a template turns the values into manifests, which `kubernetes` reads. So do the
+//! templates of a chart in the repository. Of other charts, only the settings in the values are checked.
 //!
 //! Releases that are declared as Kubernetes resources, as with Flux and Argo CD, are found in `kubernetes/releases.rs`.
 
+pub(super) mod app_template;
 mod chart;
+mod go_template;
 mod helmfile;
 pub(super) mod other_charts;
+pub(super) mod own_chart;
 mod release;
 mod template;
 #[cfg(test)]
@@ -43,8 +46,8 @@ pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<Existin
     kubernetes::read_releases(releases, loader)
 }
 
-/// The release for a values file or `Chart.yaml` that nothing says how to install. If it is in a chart that depends on
-/// a known one, it belongs to that chart. Otherwise its keys may show a known chart. If they do not, the release has no
+/// The release for a values file or `Chart.yaml` that nothing says how to install. If it is in a chart that runs a
+/// server or depends on a known chart, it belongs to that chart. Otherwise its keys may show a known chart. If they do not, the release has no
 /// chart, and `other_charts` reads its values.
 fn release_of_file(input: &InputFile, loader: &mut Loader<'_>) -> Option<Release> {
     let values = Yaml::parse_or_report(&input.text, &mut loader.diagnostics).pop()?;
@@ -54,6 +57,9 @@ fn release_of_file(input: &InputFile, loader: &mut Loader<'_>) -> Option<Release
     if chart_dir.is_some_and(|dir| release.use_local_chart(dir, loader)) {
         if !input.path.ends_with("Chart.yaml") {
             release.add_values(&values);
+        }
+        if release.local_chart.is_none() {
+            release.engine_of_path = guess_engine(input, &values);
         }
         return Some(release);
     }

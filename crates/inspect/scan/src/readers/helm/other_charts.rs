@@ -111,7 +111,11 @@ fn is_server_block(block: &MappedText) -> bool {
 fn subcharts(values: &Yaml) -> Vec<Chart<'_>> {
     let mut charts = Vec::new();
     // CI pipelines declare containers under `services`. Generic charts have other things that are named after a server.
-    let is_other = |name: &str| ["ingress", "persistence", "ports", "service", "services"].contains(&name);
+    // An init container only uses the client in a server's image.
+    let is_other = |name: &str| {
+        ["ingress", "persistence", "ports", "service", "services"].contains(&name)
+            || name.starts_with("initContainer")
+    };
     for (name, values) in values.entries().iter().filter(|(name, _)| !is_other(name)) {
         let engine = engine_named(name).or_else(|| image_name(values).and_then(engine_named));
         match engine {

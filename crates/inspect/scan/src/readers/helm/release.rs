@@ -10,6 +10,7 @@ use cachewright_servers::text::code_lines;
 
 use super::chart::{Chart, allows, highest_version};
 use super::values::{merge, value_at, with_path, without_template_lines};
+use super::{app_template, own_chart};
 use crate::readers::kubernetes::mark_placeholders;
 use crate::readers::other_keys;
 use crate::unsupported::is_yaml_template;
@@ -33,12 +34,14 @@ pub(in crate::readers) struct Release {
     pub namespace: Option<String>,
     /// The directory and the `Chart.yaml` of a chart in the repository.
     pub(super) local_chart: Option<(PathBuf, Yaml)>,
-    /// The `Chart.lock` of that chart. Null if it has none.
+    /// The same for a chart in the repository whose own templates run a server.
+    pub(super) own_chart: Option<(PathBuf, Yaml)>,
+    /// The `Chart.lock` of the local chart. Null if it has none.
     pub(super) lock: Yaml,
     /// For a file of values alone, the engine that it is named after.
     pub engine_of_path: Option<Engine>,
     /// Whether it is a dependency of a chart in the repository.
-    pub(super) is_dependency: bool,
+    pub is_dependency: bool,
     pub values: Yaml,
     pub unknowns: Vec<Unknown>,
     /// The `spec` of a Flux `HelmRelease`, whose `postRenderers` and `valuesFrom` change the manifests. Otherwise null.
@@ -68,39 +71,55 @@ impl Release {
         }
     }
 
-    /// Makes it a release of the chart in `dir`, if that depends on a chart that we know, and returns whether it
-    /// does. Call this before adding values.
+    /// Makes it a release of the chart in `dir`, if that runs a server or depends on a chart that we know, and returns
+    /// whether it does. Call this before adding values.
     pub(in crate::readers) fn use_local_chart(&mut self, dir: &Path, loader: &mut Loader<'_>) -> bool {
         let path = dir.join("Chart.yaml");
         // Look at the file before loading it: a loaded file is a part of this input, which then has to report its
         // servers.
-        if !loader.files.read_as(&path, FileKind::Values).is_ok_and(|text| has_known_dependency(&text)) {
+        let Ok(text) = loader.files.read_as(&path, FileKind::Values) else { return false };
+        // Charts of Helm 2 list their dependencies in a file of their own.
+        let requirements = dir.join("requirements.yaml");
+        let is_old = loader
+            .files
+            .read_as(&requirements, FileKind::Values)
+            .is_ok_and(|text| has_known_dependency(&text));
+        let has_dependency = is_old || has_known_dependency(&text);
+        let has_own_server = own_chart::has_server(dir, &text, loader.files);
+        if !has_dependency && !has_own_server {
             return false;
         }
-        let Ok(file) = loader.load(&path, FileKind::Values, self.chart.span()) else { return false };
-        let Some(metadata) = Yaml::parse_or_report(&file.text, &mut loader.diagnostics).pop() else {
-            return false;
+        let span = self.chart.span();
+        let mut load = |path: &Path| {
+            let file = loader.load(path, FileKind::Values, span).ok()?;
+            Yaml::parse_or_report(&file.text, &mut loader.diagnostics).pop()
         };
-
-        let dependencies_span = metadata["dependencies"].span;
-        self.local_chart = Some((dir.to_owned(), metadata));
-        if let Ok(file) = loader.load(&dir.join("Chart.lock"), FileKind::Values, self.chart.span()) {
-            self.lock = Yaml::parse_or_report(&file.text, &mut loader.diagnostics).pop().unwrap_or_default();
+        let Some(mut metadata) = load(&path) else { return false };
+        if is_old && let Some(requirements) = load(&requirements) {
+            metadata = merge(&metadata, &requirements);
         }
+        self.lock =
+            load(&dir.join(if is_old { "requirements.lock" } else { "Chart.lock" })).unwrap_or_default();
+
+        let reference = metadata[if has_dependency { "dependencies" } else { "name" }].span;
+        self.own_chart = has_own_server.then(|| (dir.to_owned(), metadata.clone()));
+        self.local_chart = has_dependency.then(|| (dir.to_owned(), metadata));
         if let Ok(file) = loader.load(&dir.join("values.yaml"), FileKind::Values, self.chart.span()) {
-            self.add_text(&file.text, dependencies_span);
+            self.add_text(&file.text, reference);
         }
         true
     }
 
     pub(in crate::readers) fn chart_dir(&self) -> Option<&Path> {
-        self.local_chart.as_ref().map(|(dir, _)| dir.as_path())
+        self.local_chart.as_ref().or(self.own_chart.as_ref()).map(|(dir, _)| dir.as_path())
     }
 
-    /// Whether to follow references to files of values, which is only done for a chart that we know or one that depends on
-    /// such a chart. For other charts, only inline values are read, and each file is an input of its own.
+    /// Whether to follow references to files of values, which is only done for a chart that we know, or that is in the
+    /// repository. For other charts, only inline values are read, and each file is an input of its own.
     pub(in crate::readers) fn needs_all_values(&self) -> bool {
-        self.local_chart.is_some() || Chart::named(&self.chart).next().is_some()
+        self.chart_dir().is_some()
+            || Chart::named(&self.chart).next().is_some()
+            || app_template::runs_server(self)
     }
 
     /// Adds a mapping, or YAML in a string.
@@ -145,7 +164,9 @@ impl Release {
 
     /// Like `--set PATH=VALUE`.
     pub(in crate::readers) fn set(&mut self, path: &Yaml, value: &Yaml) {
-        match path.text().and_then(|path| with_path(&self.values, path, value)) {
+        // Helm takes the type from the text, as if it had no quotes.
+        let value = Yaml { span: value.text().map_or(value.span, MappedText::span), ..value.clone() };
+        match path.text().and_then(|path| with_path(&self.values, path, &value)) {
             Some(values) => self.values = values,
             None => self.add_unknown(path.span, "cannot tell which of its Helm values this sets"),
         }

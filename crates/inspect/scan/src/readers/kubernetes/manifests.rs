@@ -1,7 +1,7 @@
 //! The resources of one directory, and the references between them.
 //!
 //! Kustomize and Helm add to the resources that are written out: generated `ConfigMap`s, and what our own templates of
-//! well-known charts render.
+//! well-known charts render, and the manifests of charts in the repository.
 //!
 //! The `budget` limits the work that hostile manifests can cause. Its `add_…` methods return false once it is spent.
 
@@ -21,7 +21,8 @@ use crate::Loader;
 use crate::glance::mentions_server;
 use crate::loader::InputFile;
 use crate::process::FileEntry;
-use crate::readers::helm::{self, Release};
+use crate::readers::helm::own_chart::{self, Rendered};
+use crate::readers::helm::{self, Release, app_template};
 use crate::yaml::Yaml;
 
 /// One Kubernetes resource, from a manifest, a kustomization or a chart.
@@ -44,7 +45,8 @@ pub(super) struct Resource {
 pub(super) struct ChartOrigin {
     /// What is unknown about the release.
     pub unknowns: Vec<Unknown>,
-    pub values: Arc<Values>,
+    /// `None` if the manifests are those of the chart itself, and not our model of them.
+    pub values: Option<Arc<Values>>,
     /// The key in the chart's values where users put the settings of this workload's servers.
     pub settings_field: Option<&'static str>,
     /// The number of shards, if the workload is a cluster.
@@ -205,7 +207,7 @@ impl Manifests {
             let shards = resource.yaml["metadata"]["shards"].as_str().and_then(|count| count.parse().ok());
             resource.chart_origin = Some(ChartOrigin {
                 unknowns: release.unknowns.clone(),
-                values: values.clone(),
+                values: Some(values.clone()),
                 settings_field,
                 shards,
             });
@@ -214,6 +216,35 @@ impl Manifests {
             resource.is_used.set(resource.kind == "ConfigMap");
         }
         self.resources.len() > first
+    }
+
+    /// Adds what the templates of a chart in the repository render, or our model of app-template. Returns false for any other
+    /// release, and if the templates cannot be run.
+    pub(super) fn add_rendered(&mut self, release: &Release, loader: &mut Loader<'_>) -> bool {
+        if self.budget.is_exceeded() {
+            return false;
+        }
+        let rendered = own_chart::render(release, loader).or_else(|| app_template::render(release));
+        let Some(Rendered { documents, values, cost }) = rendered else { return false };
+        let values = values.map(Arc::new);
+        self.budget.add_bytes(cost);
+        let Some(documents) = documents else { return false };
+
+        let first = self.resources.len();
+        for document in &documents {
+            self.add_document(document, loader);
+        }
+        for resource in &mut self.resources[first..] {
+            let unknowns = release.unknowns.clone();
+            resource.chart_origin =
+                Some(ChartOrigin { unknowns, values: values.clone(), settings_field: None, shards: None });
+            // Our model has a ConfigMap under several names, and those that no pod mounts must not count as servers.
+            resource.is_used.set(values.is_some() && resource.kind == "ConfigMap");
+            // `default` is what a template gets for the namespace of a release that states none.
+            let stated = resource.namespace.take().filter(|name| name != "default");
+            resource.namespace = stated.or(release.namespace.clone());
+        }
+        true
     }
 
     fn add(&mut self, resource: Resource) {

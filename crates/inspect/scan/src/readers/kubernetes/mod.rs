@@ -29,6 +29,35 @@ use crate::loader::InputFile;
 use crate::process::{FileEntry, Process};
 use crate::{ConfigKind, ExistingServer, Loader};
 
+/// The Kubernetes resources that are compared. A volume claim, for example, is not.
+const COMPARED_KINDS: [&str; 21] = [
+    "Application",
+    "ConfigMap",
+    "DaemonSet",
+    "Deployment",
+    "DeploymentConfig",
+    "HelmChart",
+    "HelmRelease",
+    "HelmRepository",
+    "OCIRepository",
+    "Pod",
+    "Redis",
+    "RedisCluster",
+    "RedisEnterpriseDatabase",
+    "RedisFailover",
+    "RedisReplication",
+    "RedisSentinel",
+    "ReplicaSet",
+    "ReplicationController",
+    "Rollout",
+    "Service",
+    "StatefulSet",
+];
+
+pub(crate) fn is_compared_kind(kind: &str) -> bool {
+    COMPARED_KINDS.contains(&kind)
+}
+
 /// Reads the manifests of one directory.
 pub(super) fn read(inputs: &[InputFile], loader: &mut Loader<'_>) -> Vec<ExistingServer> {
     let manifests = Manifests::parse(inputs, loader);
@@ -59,11 +88,16 @@ fn read_all(
     loader: &mut Loader<'_>,
 ) -> Vec<ExistingServer> {
     let mut servers = Vec::new();
-    // A chart that we know is rendered into more resources. For any other chart, servers are looked for in its values.
-    for release in releases.into_iter().flat_map(Release::with_dependencies) {
-        if !manifests.add_release(&release, loader) {
-            let found = helm::other_charts::read(&release, loader).into_iter();
-            servers.extend(found.take_while(|server| manifests.budget.add_server(server)));
+    // A chart that we know or have is rendered into more resources. For any other, servers are looked for in its values.
+    for whole in releases {
+        let is_rendered = manifests.add_rendered(&whole, loader);
+        for release in
+            whole.with_dependencies().iter().filter(|release| release.is_dependency || !is_rendered)
+        {
+            if !manifests.add_release(release, loader) {
+                let found = helm::other_charts::read(release, loader).into_iter();
+                servers.extend(found.take_while(|server| manifests.budget.add_server(server)));
+            }
         }
     }
 
@@ -100,7 +134,7 @@ fn add_chart_facts(server: &mut ExistingServer, origin: &ChartOrigin) {
     server.unknowns.splice(0..0, origin.unknowns.iter().cloned());
     if let Some(runtime) = &mut server.runtime {
         runtime.placement.shards = origin.shards;
-        runtime.values = Some(origin.values.clone());
+        runtime.values.clone_from(&origin.values);
         runtime.settings_field = if server.kind == ConfigKind::Server { origin.settings_field } else { None };
     }
 }

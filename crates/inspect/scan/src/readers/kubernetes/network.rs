@@ -28,6 +28,20 @@ impl<'a> Pod<'a> {
         services
     }
 
+    /// The policies that limit who can connect to this pod. An empty selector selects every pod.
+    pub(super) fn network_policies(&self) -> Vec<&'a Resource> {
+        let mut policies = self.manifests.all("NetworkPolicy", self.workload);
+        policies.retain(|policy| {
+            let selector = &policy.spec()["podSelector"];
+            let types = policy.spec()["policyTypes"].items();
+            let mut labels = selector["matchLabels"].entries().iter();
+            (types.is_empty() || types.iter().any(|kind| kind.as_str() == Some("Ingress")))
+                && selector["matchExpressions"].is_null()
+                && labels.all(|(key, value)| self.label(key).as_deref() == value.as_str())
+        });
+        policies
+    }
+
     /// Whether a Service is in a file with another version of this workload, and so belongs to that version.
     pub(super) fn belongs_to_other_version(&self, service: &Resource) -> bool {
         let nearest = self.manifests.find(&self.workload.kind, &self.workload.name, service);

@@ -45,6 +45,8 @@ fn flux(resource: &Resource, manifests: &Manifests, dir: &Path, loader: &mut Loa
     // A value with a `targetPath` overrides even those in the release.
     let (single_values, whole_files): (Vec<_>, Vec<_>) =
         spec["valuesFrom"].items().iter().partition(|from| !from["targetPath"].is_null());
+    // The inline values may be what shows that the others are needed. They are added again below, to override those.
+    release.add_values(&spec["values"]);
     for from in whole_files {
         add_values_from(&mut release, from, resource, manifests, loader);
     }

@@ -7,7 +7,8 @@ use cachewright_diagnostic::{MappedText, Provenance, Spanned};
 use cachewright_model::Fingerprints;
 use cachewright_model::runtime::{Limits, Probe, ProbeAction, ProbeKind, Runtime};
 
-use super::network::container_port;
+use super::manifests::Resource;
+use super::network::{container_port, is_headless};
 use super::pod::Pod;
 use super::stored::stored_value;
 use crate::process::{Container, Environment, ExecProbe};
@@ -70,7 +71,7 @@ impl Pod<'_> {
 
         // The other containers share the server's network and can share its files, so their edits count too. But a server that
         // is not the first container is only a helper of the application beside it.
-        if self.workload.chart_origin.is_none()
+        if self.workload.chart_origin.as_ref().is_none_or(|origin| origin.values.is_none())
             && let [first, others @ ..] = self.spec["containers"].items()
             && std::ptr::eq(first, container)
         {
@@ -96,8 +97,34 @@ impl Pod<'_> {
             let labels = &workload["template"]["metadata"]["labels"];
             add_fields(keys, &under("selector", &under("matchLabels", labels)), &[]);
         }
+        self.add_fixed_resources(keys);
+        for policy in self.network_policies() {
+            let rules = under(&policy.name, &policy.spec()["ingress"]);
+            other_keys::add_mapping(keys, &under(Runtime::NETWORK_POLICY, &rules), &[]);
+        }
         // Any edit of the template replaces the pods, which is how `kubectl rollout restart` works.
         add_only(keys, &workload["template"]["metadata"], &["annotations", "labels"]);
+    }
+
+    /// Fingerprints what Kubernetes does not let anyone edit in the claims and the Services of the pod. Each resource is one
+    /// key, so that an edit can be told from a new resource.
+    fn add_fixed_resources(&self, keys: &mut Fingerprints) {
+        const FIXED_IN_CLAIM: [&str; 3] = ["accessModes", "storageClassName", "volumeName"];
+        let mut add = |resource: &Resource, fixed: Vec<&str>| {
+            keys.add(&format!("{}.{}", resource.kind, resource.name.masked()), fixed, resource.spec().span);
+        };
+        for volume in self.spec["volumes"].items() {
+            let name = volume["persistentVolumeClaim"]["claimName"].as_str();
+            if let Some(claim) =
+                name.and_then(|name| self.manifests.find(Runtime::CLAIM, name, self.workload))
+            {
+                let values = FIXED_IN_CLAIM.iter().flat_map(|field| claim.spec()[*field].one_or_many());
+                add(claim, values.filter_map(Yaml::as_str).collect());
+            }
+        }
+        for service in self.services() {
+            add(service, if is_headless(service) { vec!["None"] } else { Vec::new() });
+        }
     }
 
     /// Adds the probes in `yaml` to the container. An `exec` probe is kept as a command, to be interpreted with the container.
