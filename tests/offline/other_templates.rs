@@ -160,6 +160,15 @@ fn an_edit_that_the_values_do_not_reach_is_named() {
 }
 
 #[test]
+fn an_edit_for_a_dependency_that_is_not_known_is_named() {
+    let metadata = format!("{}dependencies: [{{name: redis-ha, version: 4.0.0}}]\n", CHART[0].1);
+    let values = format!("{}redis-ha: {{replicas: 3}}\n", CHART[1].1);
+    let files = [(CHART[0].0, &*metadata), (CHART[1].0, &*values), CHART[2], CHART[3]];
+    let comment = comment_for(&files, "sed -i 's/replicas: 3/replicas: 1/' shop/values.yaml");
+    assert!(comment.contains("**Not compared:** `shop/values.yaml`"), "{comment}");
+}
+
+#[test]
 fn a_chart_that_stops_rendering_has_no_removed_server() {
     assert_snapshot!(comment_for(&CHART, "sed -i 's/.Release.Name/genCA/' shop/templates/_helpers.tpl"), @"
     ### Cache changes

@@ -208,10 +208,13 @@ impl OwnChart<'_> {
             spans.extend(unfollowed::lines(&template.text, followed, is_about_server));
         }
 
-        // The releases of dependencies compare their own values.
-        let dependencies = self.metadata["dependencies"].items().iter();
-        let dependencies: Vec<_> =
-            dependencies.filter_map(|entry| entry["alias"].as_str().or(entry["name"].as_str())).collect();
+        // The dependencies that become releases of their own compare their own values.
+        let releases = self.release.clone().with_dependencies();
+        let dependencies: Vec<&str> = releases
+            .iter()
+            .filter(|release| release.is_dependency)
+            .map(|release| release.name.as_str())
+            .collect();
         for (key, value) in self.release.values.entries() {
             if !dependencies.contains(&key.as_str()) {
                 spans.extend(unfollowed::values(key, value, followed, self.is_named_after_server()));
