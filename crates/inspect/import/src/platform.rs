@@ -315,7 +315,10 @@ fn left_out_keys(runtime: &Runtime, sources: &Sources) -> Option<Note> {
     } else {
         for (path, span) in runtime.other_keys.paths() {
             let key = path.split('.').next().unwrap_or(path);
-            if !REPLACED_KEYS.contains(&key) && !Runtime::FIXED_KEYS.contains(&key) && !has_own_note(key) {
+            // These stand for other resources, and are not keys of the pod.
+            let is_resource = [Runtime::CLAIM, Runtime::NETWORK_POLICY, Runtime::SERVICE].contains(&key);
+            let is_replaced = REPLACED_KEYS.contains(&key) || Runtime::FIXED_KEYS.contains(&key);
+            if !is_resource && !is_replaced && !has_own_note(key) {
                 keys.push((key.to_owned(), span));
             }
         }
