@@ -9,6 +9,7 @@ use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::text::code_lines;
 
 use super::chart::{Chart, allows, highest_version};
+use super::go_template::FROM_SET;
 use super::values::{merge, value_at, with_path, without_template_lines};
 use super::{app_template, own_chart};
 use crate::readers::kubernetes::mark_placeholders;
@@ -165,7 +166,8 @@ impl Release {
     /// Like `--set PATH=VALUE`.
     pub(in crate::readers) fn set(&mut self, path: &Yaml, value: &Yaml) {
         // Helm takes the type from the text, as if it had no quotes.
-        let value = Yaml { span: value.text().map_or(value.span, MappedText::span), ..value.clone() };
+        let span = value.text().map_or(value.span, MappedText::span);
+        let value = Yaml { span, tag: Some(FROM_SET.into()), ..value.clone() };
         match path.text().and_then(|path| with_path(&self.values, path, &value)) {
             Some(values) => self.values = values,
             None => self.add_unknown(path.span, "cannot tell which of its Helm values this sets"),

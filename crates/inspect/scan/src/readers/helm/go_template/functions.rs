@@ -32,7 +32,7 @@ impl Engine<'_> {
 
             ("int" | "int64" | "atoi" | "float64", [Value::Nil]) => Value::number(0, origin),
             ("int" | "int64" | "atoi" | "float64", [value]) => {
-                Value::Number(value.integer().and(value.text())?)
+                Value::Number(value.text()?.with_text(value.integer()?.to_string()))
             }
             ("add1", [value]) => return self.call("add", &[value.clone(), Value::number(1, origin)], origin),
             ("add" | "sub" | "mul" | "div" | "mod" | "max" | "min", [first, others @ ..]) => {

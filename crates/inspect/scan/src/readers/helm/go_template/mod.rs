@@ -17,7 +17,7 @@ use std::rc::Rc;
 use cachewright_diagnostic::{MappedText, Span};
 use gotmpl::parse::{BranchNode, CommandNode, Expr, ListNode, Node, Number, Parser, PipeNode, Pos, SmolStr};
 
-pub(super) use self::value::{Heap, Value};
+pub(super) use self::value::{FROM_SET, Heap, Value};
 
 /// How deep blocks, parentheses and includes may be nested in total.
 const MAX_DEPTH: usize = 100;

@@ -11,6 +11,7 @@ config: {maxmemory: 1gb, appendonly: "yes"}
 text: |
   save 60 1
   dir "/data"
+numbers: [100000000, 1234567, 999999, 7.0]
 "#;
 
 fn render(template: &str) -> (Result<MappedText, Stop>, Sources) {
@@ -31,6 +32,10 @@ fn render(template: &str) -> (Result<MappedText, Stop>, Sources) {
 #[test]
 fn templates_give_what_helm_gives() {
     for (template, expected) in [
+        (
+            "{{ range .Values.numbers }}{{ . }} {{ int . }} {{ toYaml . }};{{ end }}",
+            "1e+08 100000000 100000000;1.234567e+06 1234567 1234567;999999 999999 999999;7 7 7;",
+        ),
         ("{{ .Values.name }}:{{ .Values.port }}{{ .Values.missing }}", "shop:6379"),
         ("{{ if .Values.auth.enabled }}a{{ else if .Values.auth.quoted }}b{{ else }}c{{ end }}", "b"),
         (

@@ -5,7 +5,7 @@ use cachewright_diagnostic::{MappedText, Span};
 use cachewright_model::sha256_hex;
 use regex::{Regex, RegexBuilder};
 
-use super::value::plain_scalar;
+use super::value::{plain_scalar, without_exponent};
 use super::{Engine, Stop, Value};
 
 impl Engine<'_> {
@@ -153,6 +153,7 @@ impl Engine<'_> {
         let comma = MappedText::derived(", ", origin);
         self.nested(|engine| match value {
             Value::Nil => Ok(MappedText::derived("null", origin)),
+            Value::Number(text) if text.contains('e') => Ok(text.with_text(without_exponent(text))),
             Value::Bool(text) | Value::Number(text) => Ok(text.clone()),
             Value::Text(text) => engine.heap.spend_bytes(text.heap_size()).map(|()| quote(text)),
             Value::List(_) => {

@@ -12,6 +12,9 @@ const MAX_STEPS: usize = 1_000_000;
 /// Copying this much text counts as one step.
 const BYTES_PER_STEP: usize = 32;
 
+/// The tag of a value from `--set`, where a whole number stays an integer.
+pub(in crate::readers::helm) const FROM_SET: &str = "set";
+
 /// Lists and maps are positions in the [`Heap`], because a template can put a map into itself.
 #[derive(Clone, Default)]
 pub(in crate::readers::helm) enum Value {
@@ -63,6 +66,7 @@ impl Value {
     pub(super) fn integer(&self) -> Result<i64, Stop> {
         match self {
             Value::Nil => Ok(0),
+            Value::Number(_) => without_exponent(self.known()?).parse().map_err(|_| Stop::Unsupported),
             _ => self.known()?.parse().map_err(|_| Stop::Unsupported),
         }
     }
@@ -160,7 +164,12 @@ impl Heap {
             YamlValue::Scalar(text) if text.is_empty() || text.span() != yaml.span => {
                 Ok(Value::Text(text.clone()))
             }
-            YamlValue::Scalar(text) => Ok(plain_scalar(text)),
+            YamlValue::Scalar(text) => Ok(match plain_scalar(text) {
+                Value::Number(text) if yaml.tag.as_deref() != Some(FROM_SET) => {
+                    Value::Number(as_float(&text))
+                }
+                value => value,
+            }),
             YamlValue::Sequence(items) => {
                 let items = items.iter().map(|item| self.add_yaml(item)).collect::<Result<_, _>>()?;
                 self.new_list(items)
@@ -171,6 +180,28 @@ impl Heap {
                 self.new_map(entries)
             }
         }
+    }
+}
+
+/// Helm reads each number in a values file as a float, which Go prints in its shortest form: `7.0` as `7`, and `100000000` as
+/// `1e+08`. No server accepts the latter.
+fn as_float(text: &MappedText) -> MappedText {
+    const FIRST_WITH_EXPONENT: f64 = 1e6;
+    let Ok(number) = text.parse::<f64>() else { return text.clone() };
+    let printed = match format!("{number:e}").split_once('e') {
+        Some((digits, exponent)) if number.abs() >= FIRST_WITH_EXPONENT => {
+            format!("{digits}e+{exponent:0>2}")
+        }
+        _ => number.to_string(),
+    };
+    if printed == text.as_str() { text.clone() } else { text.with_text(printed) }
+}
+
+/// A number as `int` and `toYaml` print it.
+pub(super) fn without_exponent(number: &str) -> String {
+    match number.parse::<f64>() {
+        Ok(value) if number.contains('e') => value.to_string(),
+        _ => number.to_owned(),
     }
 }
 
