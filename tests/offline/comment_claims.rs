@@ -952,7 +952,7 @@ fn the_resources_around_a_pod_are_compared() {
     assert_snapshot!(comment_beside_pod("NetworkPolicy", policy, "s/16/8/"), @"
     ### Cache changes
 
-    - **check first** in `store` of `other.yaml`: NetworkPolicy: other clients may then reach the server, or its current ones may not; check whom the policy admits
+    - **check first** in `store` of `other.yaml`: NetworkPolicy: new clients may get access, or current ones may lose it; check which clients the policy allows
 
     <details open><summary><code>other.yaml</code></summary>
 

@@ -356,7 +356,7 @@ impl Harm {
                 "clients on a network that the server leaves can no longer connect; check which networks they are on"
             }
             Self::OtherPolicy => {
-                "other clients may then reach the server, or its current ones may not; check whom the policy admits"
+                "new clients may get access, or current ones may lose it; check which clients the policy allows"
             }
             Self::MovedKeys => "the application no longer finds the existing keys: copy those that it needs",
             Self::OtherFormat => "the existing keys have the old format: give the keyspace a new prefix",

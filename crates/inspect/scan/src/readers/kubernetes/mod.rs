@@ -29,7 +29,7 @@ use crate::loader::InputFile;
 use crate::process::{FileEntry, Process};
 use crate::{ConfigKind, ExistingServer, Loader};
 
-/// The Kubernetes resources that are compared. A volume claim, for example, is not.
+/// The Kubernetes resources that are compared. Of a volume claim or a `NetworkPolicy`, only some fields are.
 const COMPARED_KINDS: [&str; 21] = [
     "Application",
     "ConfigMap",

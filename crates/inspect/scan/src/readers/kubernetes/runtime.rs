@@ -107,7 +107,7 @@ impl Pod<'_> {
     }
 
     /// Fingerprints what Kubernetes does not let anyone edit in the claims and the Services of the pod. Each resource is one
-    /// key, so that an edit can be told from a new resource.
+    /// key, so that an edit does not look like a new resource.
     fn add_fixed_resources(&self, keys: &mut Fingerprints) {
         const FIXED_IN_CLAIM: [&str; 3] = ["accessModes", "storageClassName", "volumeName"];
         let mut add = |resource: &Resource, fixed: Vec<&str>| {
