@@ -1,6 +1,9 @@
 """The directories of scripts/fetch, and how it runs commands and retries downloads."""
 
+import contextlib
+import fcntl
 import hashlib
+import os
 import shlex
 import subprocess
 import time
@@ -10,7 +13,8 @@ HERE = Path(__file__).resolve().parent
 CLONE = HERE.parent.parent
 SERVERS = (CLONE / ".servers").resolve()
 TOOLS = (CLONE / ".tools").resolve()
-TEMP = TOOLS / "tmp"
+# Several runs can work at the same time, each in a directory of its own.
+TEMP = TOOLS / "tmp" / str(os.getpid())
 
 # The seconds to wait before each further attempt.
 RETRY_DELAYS = [2, 10]
@@ -18,6 +22,16 @@ RETRY_DELAYS = [2, 10]
 
 class FetchError(Exception):
     """The first line is a reason that fits into a summary. Details may follow."""
+
+
+@contextlib.contextmanager
+def locked(name):
+    """Waits until no other run works on `name`. A slow download then only holds up the runs that need it."""
+    path = TOOLS / "locks" / name.replace("/", "-")
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with open(path, "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
 
 
 def run(*command, cwd=None):
