@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cachewright_change::Risk;
+use cachewright_check::audit::AuditFormat;
 use cachewright_compile::{Compiled, MainFile};
 use cachewright_diagnostic::output::human;
 use cachewright_diagnostic::{Diagnostics, Location, Rule, Sources, UnknownRule};
@@ -241,6 +242,20 @@ impl ExitArgs {
     /// Applies `--exit-zero` to an exit code.
     pub(super) fn adjust(&self, exit: Exit) -> Exit {
         if self.exit_zero && exit == Exit::Findings { Exit::Clean } else { exit }
+    }
+}
+
+/// For the commands that can print the table for an audit.
+#[derive(Debug, Args)]
+pub(super) struct AuditArgs {
+    /// Only print a table of all servers: version, known vulnerabilities, who gets in, TLS, persistence and failover
+    #[arg(long, value_name = "FORMAT", num_args = 0..=1, require_equals = true, default_missing_value = "human", conflicts_with = "format")]
+    audit: Option<AuditFormat>,
+}
+
+impl AuditArgs {
+    pub(super) fn format(&self) -> Option<AuditFormat> {
+        self.audit
     }
 }
 

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use cachewright_check::report::Inventory;
-use cachewright_check::{CheckOptions, CheckRun, Repeats, check_inputs, fix_inputs};
+use cachewright_check::{CheckOptions, CheckRun, Repeats, audit, check_inputs, fix_inputs};
 use cachewright_compile::Compiled;
 use cachewright_compile::fix::{FixOutcome, FixedDiagnostics};
 use cachewright_compile::save_edits;
@@ -19,7 +19,7 @@ use cachewright_model::sizing::{estimate, report};
 use cachewright_scan::input::check_command;
 use cachewright_servers::catalog::Release;
 
-use super::args::{AllowArgs, ExitArgs, FileAccessArgs};
+use super::args::{AllowArgs, AuditArgs, ExitArgs, FileAccessArgs};
 use super::exit::Exit;
 use super::output::Output;
 use crate::cli::clock::today;
@@ -52,8 +52,11 @@ pub(super) struct CheckArgs {
     fix: bool,
 
     /// Also show how much memory the keyspaces of a spec need
-    #[arg(long, conflicts_with = "format")]
+    #[arg(long, conflicts_with_all = ["format", "audit"])]
     memory: bool,
+
+    #[command(flatten)]
+    audit: AuditArgs,
 
     /// How to print findings
     #[arg(long, value_name = "FORMAT", default_value = "human")]
@@ -131,6 +134,21 @@ pub(super) fn run(args: &CheckArgs, output: &mut Output) -> Exit {
         run.stacks.push(("command line".into(), check_command(command, policy, args.release, today())));
     }
     run.filter_findings(&options);
+
+    if let Some(format) = args.audit.format() {
+        output.print(audit::render(&run.audit(), format));
+        // A broken spec has rows without answers, or none at all.
+        let is_complete =
+            run.errors.is_empty() && run.specs.compiled.iter().all(|spec| spec.checked_model().is_some());
+        for error in &run.errors {
+            output.usage_error(error);
+        }
+        return if is_complete {
+            Exit::Clean
+        } else {
+            output.usage_error("the table is incomplete: run `check` without `--audit` to see why")
+        };
+    }
 
     let mut exit = exit_code(args, &run);
     let is_nothing_readable = !run.errors.is_empty() && run.results().next().is_none();

@@ -1,8 +1,10 @@
-//! `cachewright drift`: compares running servers with the spec. `without_spec` has the other inputs, and `access` builds the
+//! `cachewright drift`: compares running servers with the spec. `environments` and `without_spec` have the other inputs, and `access` builds the
 //! connection settings for all commands that talk to servers.
 
 pub(super) mod access;
+mod audit;
 mod baseline;
+mod environments;
 mod via;
 mod without_spec;
 
@@ -11,12 +13,14 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use cachewright_analyze::failover_answers;
+use cachewright_change::Severity;
 use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
 use cachewright_drift::report::{AppliedBaseline, ApplySteps, DriftReport};
-use cachewright_drift::{Drift, DriftOptions, DriftTotals, ReportedCaches, ServiceReport, detect, report};
+use cachewright_drift::{Drift, DriftOptions, ReportedCaches, ServiceReport, detect, report};
 use cachewright_files::repository_path;
 use cachewright_live::api::ApiClient;
-use cachewright_live::{declared_address, select};
+use cachewright_live::{NodeState, declared_address, select};
 use cachewright_model::spec::Platform;
 use cachewright_model::{AnyNode, Model};
 use cachewright_plan::Operation;
@@ -24,7 +28,7 @@ use cachewright_scan::input::{Input, read_stack};
 use cachewright_scan::{Stack, stack_from_api};
 
 use self::baseline::Abort;
-use super::args::{ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, NO_DEFAULT_SPEC, Via};
+use super::args::{AuditArgs, ConnectionArgs, DEFAULT_SPEC, ExitArgs, FileAccessArgs, NO_DEFAULT_SPEC, Via};
 use super::exit::Exit;
 use super::output::Output;
 use super::progress::Progress;
@@ -34,8 +38,8 @@ use crate::cli::clock::today;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DriftArgs {
-    /// The spec; `-` reads standard input. With `--url`, also a redis.conf, a Compose file, or anything else that `check` reads.
-    /// Default: cachewright.toml, unless there is a `--url`
+    /// The spec, several specs, or a directory for all specs in it; `-` reads standard input. With `--url`, also a
+    /// redis.conf, a Compose file, or anything else that `check` reads. Default: cachewright.toml, unless there is a `--url`
     #[arg(value_name = "SPEC")]
     spec: Option<PathBuf>,
 
@@ -47,17 +51,24 @@ pub(super) struct DriftArgs {
     /// Compare only this running server: with its node of the spec, with a configuration file, or without SPEC, with its
     /// peers. Write `redis://HOST:PORT`, `memcached://HOST:PORT`, `rediss://` or `memcacheds://` for TLS, or the path
     /// of a socket. Can be repeated. Only the servers in `--url` get the password in `REDISCLI_AUTH`
-    #[arg(long, value_name = "URL", conflicts_with_all = ["via", "ssh_config", "local", "aws", "baseline", "write_baseline"])]
+    #[arg(long, value_name = "URL", conflicts_with_all = ["via", "ssh_config", "local", "aws", "baseline", "write_baseline", "audit"])]
     url: Vec<ServerUrl>,
 
     /// How to print the differences
     #[arg(long, value_name = "FORMAT", default_value = "human")]
     format: LiveFormat,
 
-    /// Also list expected changes that need no action, such as a new primary after a failover, what was not compared,
-    /// and the vulnerabilities of a version
+    /// Show the nodes and the fix of each difference, however many there are. Also list expected changes that need no
+    /// action, such as a new primary after a failover, what was not compared, and the vulnerabilities of a version
     #[arg(long)]
     all: bool,
+
+    /// Exit with 1 only for drift of this severity, or of a worse one
+    #[arg(long, value_name = "SEVERITY", default_value = "other")]
+    fail_on: Severity,
+
+    #[command(flatten)]
+    audit: AuditArgs,
 
     /// With `expected`, also count expected changes as drift, such as a new primary after a failover
     #[arg(long, value_name = "WHAT", value_parser = ["expected"])]
@@ -69,7 +80,7 @@ pub(super) struct DriftArgs {
 
     /// Write all current drift to this file as a baseline, for you to fill in the reasons. If the file exists, the
     /// entries that still apply keep their reasons
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "format"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "format", "audit"])]
     write_baseline: Option<PathBuf>,
 
     /// For ElastiCache: a file or directory with the output of `aws elasticache describe-*`. Can be repeated
@@ -101,6 +112,11 @@ pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
     if args.spec.is_none() && !path.exists() {
         return output.usage_error(NO_DEFAULT_SPEC);
     }
+    match environments::specs(args, path) {
+        Ok(None) => {}
+        Ok(Some((paths, selectors))) => return environments::run(args, &paths, selectors, output),
+        Err(error) => return output.usage_error(&error),
+    }
     // Only regular files are inspected here, because standard input can only be read once.
     if path.is_file() && Input::detect(path, args.file_access.policy()).is_ok_and(|input| !input.is_spec()) {
         let path = path.display();
@@ -115,9 +131,19 @@ pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
 }
 
 fn run_with_urls(args: &DriftArgs, output: &mut Output) -> anyhow::Result<Exit> {
-    let Some(path) = &args.spec else { return without_spec::with_peers(args, output) };
+    let ensure_no_audit = || {
+        anyhow::ensure!(
+            args.audit.format().is_none(),
+            "`--audit` needs a spec: `cachewright import --url URL` writes one"
+        );
+        Ok(())
+    };
+    let Some(path) = &args.spec else {
+        return ensure_no_audit().and_then(|()| without_spec::with_peers(args, output));
+    };
     let input = Input::detect(path, args.file_access.policy())?;
     if !input.is_spec() {
+        ensure_no_audit()?;
         return without_spec::with_files(args, input.stack, output);
     }
     Ok(match LoadedSpec::from_file(input.file, &args.file_access, Strictness::AllowLints, output) {
@@ -158,62 +184,97 @@ fn nodes_at_urls<'m>(
 }
 
 pub(super) fn run_with_spec(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Exit {
-    match compare(args, spec, output) {
+    run_with_specs(args, &[Selection { spec, selectors: args.selectors.clone(), environment: None }], output)
+}
+
+/// The part of one spec that a run compares.
+struct Selection<'s> {
+    spec: &'s LoadedSpec,
+    selectors: Vec<String>,
+    /// See [`DriftReport::environment`].
+    environment: Option<String>,
+}
+
+fn run_with_specs(args: &DriftArgs, selections: &[Selection<'_>], output: &mut Output) -> Exit {
+    match compare(args, selections, output) {
         Ok(exit) | Err(Abort::Reported(exit)) => exit,
         Err(Abort::Usage(message)) => output.usage_error(&message),
     }
 }
 
 /// Queries the servers and prints the report. Usage errors are detected before connecting.
-fn compare(args: &DriftArgs, spec: &LoadedSpec, output: &mut Output) -> Result<Exit, Abort> {
-    let model = &spec.model;
-    let mut selected = select::nodes(model, &args.selectors)?;
-    let mut connection = args.access.clone();
-    if !args.url.is_empty() {
-        selected = nodes_at_urls(model, &selected, &args.url, &mut connection)?;
+fn compare(args: &DriftArgs, selections: &[Selection<'_>], output: &mut Output) -> Result<Exit, Abort> {
+    let secrets =
+        selections.iter().map(|selection| selection.spec.secrets(output)).collect::<Result<Vec<_>, _>>()?;
+    let mut targets = Vec::new();
+    for (Selection { spec, selectors, .. }, secrets) in selections.iter().zip(&secrets) {
+        let mut nodes = select::nodes(&spec.model, selectors)?;
+        let mut connection = args.access.clone();
+        if !args.url.is_empty() {
+            nodes = nodes_at_urls(&spec.model, &nodes, &args.url, &mut connection)?;
+        }
+        let access = access::access(&connection, spec, &nodes, &[], secrets)?;
+        targets.push((*spec, nodes, access));
     }
-    let secrets = spec.secrets(output)?;
-    let access = access::access(&connection, spec, &selected, &[], &secrets)?;
     let baseline = baseline::read(args, output)?;
+    let previous_baseline = baseline.as_ref().map(|(_, baseline)| baseline);
 
     let queried_at = unix_time();
-    let services = read_services(args, &selected)?;
-    let drift_options = DriftOptions {
-        services: &services,
-        baseline: baseline.as_ref().map(|(_, baseline)| baseline),
-        today: today(),
-    };
-    let progress = Progress::start("checking servers", selected.len(), std::io::stderr().is_terminal());
-    let drift = detect(model, &selected, &access, drift_options, || progress.step());
+    let node_count = targets.iter().map(|(_, nodes, _)| nodes.len()).sum();
+    let progress = Progress::start("checking servers", node_count, std::io::stderr().is_terminal());
+    let mut results = Vec::new();
+    let mut audit_rows = Vec::new();
+    for (spec, nodes, access) in &targets {
+        let model = &spec.model;
+        let failover_answers = &|states: &[(AnyNode<'_>, NodeState)]| failover_answers(model, states, access);
+        let services = &read_services(args, nodes)?;
+        let options =
+            DriftOptions { services, baseline: previous_baseline, today: today(), failover_answers };
+        let drift = detect(model, nodes, access, options, || progress.step());
+        if args.audit.format().is_some() {
+            audit_rows.extend(audit::rows(spec, &drift, failover_answers));
+        }
+        results.push((apply_steps(model, &drift, output.human_options()), drift));
+    }
     progress.finish();
 
-    // `expected` is the only value of `--deny`.
-    let deny_expected = args.deny.is_some();
-    let report = DriftReport {
-        model,
-        sources: &spec.compiled.sources,
-        nodes: &drift.nodes,
-        connections: &drift.connection_details,
-        labels: &[],
-        version_warnings: &drift.version_warnings,
-        baseline: baseline.as_ref().map(|(name, baseline)| AppliedBaseline {
-            name,
-            sources: &baseline.sources,
-            diagnostics: &drift.baseline_warnings,
-        }),
-        steps: &apply_steps(model, &drift, output.human_options()),
-        deny_expected,
-        queried_at,
-    };
-    let totals = DriftTotals::new(&drift.nodes, deny_expected);
-    spec.suggest_local(exit_code_for_totals(&totals), output);
-    // The new baseline accepts all drift, so only what could not be checked is printed and decides the exit code.
-    if let Some(path) = &args.write_baseline {
-        output.print(report::render_unchecked(&report, output.human_options()));
-        baseline::write(path, drift_options.baseline, &report, output)?;
-        return Ok(if totals.unchecked_or_unreadable() > 0 { Exit::Unchecked } else { Exit::Clean });
+    let mut reports = Vec::new();
+    for (Selection { spec, environment, .. }, (steps, drift)) in selections.iter().zip(&results) {
+        let report = reports.push_mut(DriftReport {
+            model: &spec.model,
+            environment: environment.as_deref(),
+            sources: &spec.compiled.sources,
+            nodes: &drift.nodes,
+            connections: &drift.connection_details,
+            labels: &[],
+            version_warnings: &drift.version_warnings,
+            baseline: baseline.as_ref().map(|(name, baseline)| AppliedBaseline {
+                name,
+                sources: &baseline.sources,
+                diagnostics: &drift.baseline_warnings,
+            }),
+            steps,
+            // `expected` is the only value of `--deny`.
+            deny_expected: args.deny.is_some(),
+            fail_on: args.fail_on,
+            queried_at,
+        });
+        spec.suggest_local(exit_code(args, std::slice::from_ref(report)), output);
     }
-    Ok(print_report(args, &report, output))
+
+    // An audit and a new baseline accept all drift, so only what could not be checked decides their exit code.
+    let unchecked: String =
+        reports.iter().map(|report| report::render_unchecked(report, output.human_options())).collect();
+    if let Some(format) = args.audit.format() {
+        output.print(cachewright_check::audit::render(&audit_rows, format));
+        output.eprint(&unchecked);
+    } else if let Some(path) = &args.write_baseline {
+        output.print(&unchecked);
+        baseline::write(path, previous_baseline, &reports[0], output)?;
+    } else {
+        return Ok(print_reports(args, &reports, output));
+    }
+    Ok(if unchecked.is_empty() { Exit::Clean } else { Exit::Unchecked })
 }
 
 fn apply_steps<'m>(model: &'m Model, drift: &Drift<'m>, options: HumanOptions) -> ApplySteps {
@@ -226,11 +287,14 @@ fn apply_steps<'m>(model: &'m Model, drift: &Drift<'m>, options: HumanOptions) -
     }
 }
 
-fn print_report(args: &DriftArgs, report: &DriftReport<'_>, output: &mut Output) -> Exit {
+fn print_reports(args: &DriftArgs, reports: &[DriftReport<'_>], output: &mut Output) -> Exit {
     // The warnings come first, so that the verdict is the last line.
-    output.eprint(report::warnings(report, args.format, args.all));
+    let mut warnings: Vec<String> =
+        reports.iter().map(|report| report::warnings(report, args.format, args.all)).collect();
+    warnings.dedup();
+    output.eprint(warnings.concat());
     let text = report::emit(
-        report,
+        reports,
         args.format,
         HumanOptions { verbose: args.all, ..output.human_options() },
         repository_path,
@@ -240,7 +304,7 @@ fn print_report(args: &DriftArgs, report: &DriftReport<'_>, output: &mut Output)
         LiveFormat::Github => output.print_verbatim(text),
         _ => output.print(text),
     }
-    args.exit.adjust(exit_code_for_totals(&DriftTotals::new(report.nodes, report.deny_expected)))
+    args.exit.adjust(exit_code(args, reports))
 }
 
 /// The current time, in seconds since 1970.
@@ -271,10 +335,13 @@ fn read_services(args: &DriftArgs, selected: &[AnyNode<'_>]) -> anyhow::Result<V
     Ok(services)
 }
 
-fn exit_code_for_totals(totals: &DriftTotals) -> Exit {
-    match (totals.unchecked_or_unreadable(), totals.differences) {
-        (1.., _) => Exit::Unchecked,
-        (0, 1..) => Exit::Findings,
-        (0, 0) => Exit::Clean,
+fn exit_code(args: &DriftArgs, reports: &[DriftReport<'_>]) -> Exit {
+    let totals = report::totals(reports);
+    if totals.unchecked_or_unreadable() > 0 {
+        Exit::Unchecked
+    } else if totals.reaches(args.fail_on) {
+        Exit::Findings
+    } else {
+        Exit::Clean
     }
 }

@@ -10,7 +10,7 @@ use cachewright_scan::Stack;
 use cachewright_scan::existing::Fleet;
 use cachewright_scan::running::add_servers;
 
-use super::{DriftArgs, print_report, unix_time};
+use super::{DriftArgs, print_reports, unix_time};
 use crate::cli::exit::Exit;
 use crate::cli::output::Output;
 use crate::cli::url;
@@ -68,7 +68,9 @@ fn print(args: &DriftArgs, fleet: &Fleet, comparison: &Comparison<'_>, output: &
         baseline: None,
         steps: &ApplySteps::default(),
         deny_expected: args.deny.is_some(),
+        environment: None,
+        fail_on: args.fail_on,
         queried_at: unix_time(),
     };
-    print_report(args, &report, output)
+    print_reports(args, &[report], output)
 }

@@ -8,7 +8,7 @@ use cachewright_model::spec::Seconds;
 use cachewright_model::{Backup, BackupPolicy, Model, StatusKey};
 
 use crate::risks::Harm;
-use crate::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
+use crate::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Severity, Subject};
 
 const LOOK_AT_JOB: &str =
     "read the log of the backup job: see `cachewright explain backup#when-a-backup-fails`";
@@ -191,5 +191,8 @@ fn difference(backup: &Backup, live: &str, advice: &str) -> Change {
     let wanted = ComparedValue::Text(format!("one every {}", backup.policy.every));
     let change =
         Change::new(Subject::Backup, ChangeClass::Changed, wanted, ComparedValue::Text(live.to_owned()));
-    change.action(Action::Manual(advice.to_owned())).with_span(Some(backup.span))
+    change
+        .severity(Severity::DataAtRisk)
+        .action(Action::Manual(advice.to_owned()))
+        .with_span(Some(backup.span))
 }

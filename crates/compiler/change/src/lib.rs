@@ -15,6 +15,7 @@
 //! |---|---|
 //! | a kind of change | [`Subject`], and where it is found: `settings.rs`, `users/` or `running/` |
 //! | which changes are risky | `risks/` |
+//! | what a difference does to a running service | `severity.rs`, and `running/` for states and roles |
 //! | which edits of a spec only make a later failure worse | `safeguards.rs`, `backup.rs` |
 //! | which changes need a restart, and their order on one server | `cost.rs`, `order.rs` |
 //! | how a server moves to TLS or back; whether its certificates work | `tls_move.rs`; `running/certificate.rs` |
@@ -35,6 +36,7 @@ pub mod running;
 pub mod safeguards;
 pub(crate) mod secrets;
 mod settings;
+pub mod severity;
 mod state;
 pub mod tls_move;
 mod types;
@@ -47,6 +49,7 @@ pub use self::cost::is_accepted_live;
 pub use self::order::apply_rank;
 pub(crate) use self::secrets::SecretCache;
 pub use self::settings::{RESTARTS_COLD, enabling_setting};
+pub use self::severity::Severity;
 pub use self::state::State;
 pub(crate) use self::types::Cost;
 pub use self::types::{

@@ -7,7 +7,7 @@
 
 use cachewright_diagnostic::Span;
 use cachewright_live::ServerState;
-use cachewright_model::users::{User, UserDifference, UsersOrigin};
+use cachewright_model::users::{DEFAULT_USER, User, UserDifference, UsersOrigin};
 use cachewright_model::{
     AnyNode, ConfigValue, Deployment, Differences, Managed, Model, NOT_REPORTED, Origin, Property,
     PropertyDifference, PropertyValue, SecretSource, ServerConfig, Setting, SettingKey, UnknownValue,
@@ -21,7 +21,7 @@ use super::secrets::SecretCache;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use crate::risks::{Harm, property_hazard};
 use crate::running::serving;
-use crate::{Hazard, Risk};
+use crate::{Hazard, Risk, Severity};
 
 pub const IN_NEW_CACHE: &str = "only in a new cache";
 
@@ -75,6 +75,7 @@ pub fn outage(status: &str) -> Change {
     let wanted = ComparedValue::Text("available".to_owned());
     let live = ComparedValue::Text(status.to_owned());
     Change::new(Subject::State, ChangeClass::Changed, wanted, live)
+        .severity(Severity::WritesFail)
         .action(by_service("see the cache's events at the cloud provider"))
 }
 
@@ -174,7 +175,7 @@ fn add_steps(changes: &mut Vec<Change>, old: &Deployment, new: &Deployment) {
             change.action = Some(by_service("in several applies"));
         }
         let clients = match change {
-            _ if change.allows_anonymous_access => "that send no password",
+            _ if is_first_password(change) => "that send no password",
             _ if is_password_rotation(change) => "with the old password",
             _ => continue,
         };
@@ -182,6 +183,14 @@ fn add_steps(changes: &mut Vec<Change>, old: &Deployment, new: &Deployment) {
         change.hazard = Some(Hazard::new([Risk::Lockout], warning));
     }
     changes.push(manual_change(steps).with_span(Some(new.name.span)));
+}
+
+/// Whether clients need no password before the change, and one afterwards.
+fn is_first_password(change: &Change) -> bool {
+    match (&change.subject, &change.access) {
+        (Subject::User(name), Some(access)) => name == DEFAULT_USER && access.nopass == Some(false),
+        _ => change.hazard == Some(Harm::FirstPassword.hazard().for_user(DEFAULT_USER)),
+    }
 }
 
 /// A change that applying the new files cannot make.
@@ -310,7 +319,7 @@ pub(super) fn compare_endpoint(
         let live = ComparedValue::Text(identity.to_string());
         changes.push(Change { live, ..change }.with_span(Some(deployment.version_span)));
     }
-    changes.extend(serving::compare(server));
+    serving::add_changes(&mut changes, server);
     // Commands would be refused, or undone by the service.
     changes.into_iter().map(|change| Change { action: None, ..change }).collect()
 }

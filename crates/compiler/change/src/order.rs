@@ -27,8 +27,11 @@ pub fn sort(changes: &mut Vec<Change>, [old_node, node]: [&AnyNode<'_>; 2], [old
             // The warning about that limit no longer applies. It is the one without a risk to accept.
             change.hazard.take_if(|hazard| hazard.risks.is_empty());
         }
-        // `apply` restarts a sentinel for every change, because it does not report all of its settings.
-        if new.kind == NodeKind::Sentinel && matches!(change.action, Some(Action::Commands(_))) {
+        // A sentinel does not report all of its settings, so our units and manifests restart it for every change.
+        if new.kind == NodeKind::Sentinel
+            && !node.platform().has_plain_files()
+            && matches!(change.action, Some(Action::Commands(_)))
+        {
             change.action = Some(Action::Restart);
         }
     }

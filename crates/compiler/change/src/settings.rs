@@ -20,7 +20,6 @@ use cachewright_servers::value::Value;
 
 use super::secrets::missing_secret_reason;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, ServerCommand, Subject};
-use super::users::ANONYMOUS_ACCESS_NOTE;
 use super::wording::{setting_name, setting_values};
 use super::{REPLICATION_LOGIN, State, cost};
 use crate::Risk;
@@ -355,9 +354,7 @@ impl SettingComparison<'_> {
                         command.skip_auth = true;
                     }
                 }
-                change.hazard = Some(Harm::FirstPassword.hazard().for_user(DEFAULT_USER));
-                change.allows_anonymous_access = true;
-                if self.is_running() { change.note(ANONYMOUS_ACCESS_NOTE) } else { change }
+                change.risky(Harm::FirstPassword.hazard().for_user(DEFAULT_USER))
             }
             _ => change,
         }

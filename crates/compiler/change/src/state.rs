@@ -35,6 +35,10 @@ pub enum State {
     LinkDown(String),
     /// A replica that copies the data of this primary.
     Syncing(String),
+    /// A replica whose link to this primary is open, but carries nothing.
+    CutOff(String),
+    /// A primary to which no replica is connected.
+    WithoutReplicas,
     /// An instance that a sentinel reaches.
     Up,
     /// An instance that a sentinel does not reach. At least one flag is set.
@@ -77,6 +81,7 @@ impl State {
             return match link.rsplit_once(", ")? {
                 (primary, "link down") => Some(State::LinkDown(primary.to_owned())),
                 (primary, "sync in progress") => Some(State::Syncing(primary.to_owned())),
+                (primary, "cut off") => Some(State::CutOff(primary.to_owned())),
                 _ => None,
             };
         }
@@ -85,6 +90,7 @@ impl State {
             ["alone"] => State::Alone,
             ["unknown", "to", "the", "others"] => State::UnknownToOthers,
             ["a", "primary", "without", "slots"] => State::PrimaryWithoutSlots,
+            ["a", "primary", "without", "replicas"] => State::WithoutReplicas,
             ["fail"] => State::ClusterDown,
             ["shard", number] => State::Shard(number.parse().ok()?),
             ["the", "shard", "of", ref node @ ..] => State::ShardOf(node.join(" ")),
@@ -130,6 +136,8 @@ impl fmt::Display for State {
             State::MovingFrom(node) => write!(f, "moving here from {node}"),
             State::LinkDown(primary) => write!(f, "replica of {primary}, link down"),
             State::Syncing(primary) => write!(f, "replica of {primary}, sync in progress"),
+            State::CutOff(primary) => write!(f, "replica of {primary}, cut off"),
+            State::WithoutReplicas => f.write_str("a primary without replicas"),
             State::Up => f.write_str("up"),
             State::Down(DownFlags(flags)) => {
                 let set = DownFlags::NAMES.into_iter().zip(flags).filter(|(_, is_set)| **is_set);
@@ -164,6 +172,8 @@ mod tests {
             ("moving here from the node at 10.0.0.9:7000", State::MovingFrom(node())),
             ("replica of a-7000, link down", State::LinkDown("a-7000".to_owned())),
             ("replica of 10.0.0.1 6379, sync in progress", State::Syncing("10.0.0.1 6379".to_owned())),
+            ("replica of a-7000, cut off", State::CutOff("a-7000".to_owned())),
+            ("a primary without replicas", State::WithoutReplicas),
             ("up", State::Up),
             ("s_down, disconnected", State::Down(DownFlags([true, false, true]))),
             ("failing over", State::FailingOver),

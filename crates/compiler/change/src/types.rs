@@ -13,6 +13,7 @@ use cachewright_model::users::AccessDifference;
 use cachewright_servers::text::acl::AclRule;
 use cachewright_servers::value::Value;
 
+use super::severity::Severity;
 use super::state::State;
 
 /// What a difference is about. Reports are in this order.
@@ -483,8 +484,8 @@ pub struct Change {
     /// Where the old input sets the old value. Only a comparison of files without a spec has it.
     pub old_span: Option<Span>,
     pub note: Option<String>,
-    /// Whether it allows anonymous access. Such a difference is reported first.
-    pub allows_anonymous_access: bool,
+    /// What it does to the service. Only the differences of running servers have one other than [`Severity::Other`].
+    pub severity: Severity,
     /// What changes for the clients of a user that both sides have.
     pub access: Option<Box<AccessDifference>>,
 }
@@ -501,7 +502,7 @@ impl Change {
             span: None,
             old_span: None,
             note: None,
-            allows_anonymous_access: false,
+            severity: Severity::Other,
             access: None,
         }
     }

@@ -50,6 +50,7 @@ use std::path::Path;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Spanned, Tag, characters, merge_duplicates};
 use cachewright_lint::{Gap, apply_lints, lowered_by_lints};
+use cachewright_model::audit::Audit;
 use cachewright_model::spec::{Date, FileReader, Layers, Spec};
 use cachewright_model::{Checked, Model, Unknown, lower_layers, spec};
 use cachewright_platforms::{built_in_templates, render_errors};
@@ -91,6 +92,7 @@ pub struct CheckedServer {
     pub unknowns: Vec<Unknown>,
     /// Why some rules could not run. That includes settings with errors, which are not among `unknowns`.
     pub gaps: BTreeSet<Gap>,
+    pub audit: Audit,
 }
 
 impl Compiled {

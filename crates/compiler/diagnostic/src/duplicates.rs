@@ -54,6 +54,7 @@ pub fn merge_duplicates_unless(
         let names: Vec<&str> = deployments.iter().map(|owner| owner.name().as_str()).collect();
         let note = format!("the same holds for {}", quoted_list(&names));
         kept[index].notes.push(note);
+        kept[index].other_owners.extend(deployments);
     }
     kept.into_iter().collect()
 }

@@ -146,6 +146,8 @@ pub struct Diagnostic {
     pub fix: Option<Fix>,
     /// The deployment or sentinel set that it belongs to, or `None` if it concerns the whole spec.
     pub owner: Option<Owner<String>>,
+    /// The other deployments that have the same finding, because they share a profile.
+    pub other_owners: Vec<Owner<String>>,
     /// The rule and span of an error that causes it. As long as that error exists, this finding is not reported.
     pub cause: Option<(&'static Rule, Span)>,
     /// The index of the existing server that it is about, in its stack (a group of servers that are checked together).
@@ -158,6 +160,11 @@ impl Diagnostic {
     /// Creates a diagnostic at `span`, with the rule's default level.
     pub fn new(rule: &'static Rule, span: Span, title: impl Into<String>) -> Self {
         Diagnostic::at(rule, Location::Span(span), title)
+    }
+
+    /// All deployments and sentinel sets that have this finding.
+    pub fn owners(&self) -> impl Iterator<Item = &Owner<String>> {
+        self.owner.iter().chain(&self.other_owners)
     }
 
     pub fn at(rule: &'static Rule, location: Location, title: impl Into<String>) -> Self {
@@ -173,6 +180,7 @@ impl Diagnostic {
             notes: Vec::new(),
             fix: None,
             owner: None,
+            other_owners: Vec::new(),
             cause: None,
             server: None,
             notation: None,

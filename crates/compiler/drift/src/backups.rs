@@ -6,14 +6,18 @@ use std::time::SystemTime;
 use cachewright_change::backup::{Recorded, compare_stored};
 use cachewright_change::running::NodeReport;
 use cachewright_live::backups::{LocalRestic, Restic};
-use cachewright_live::{FleetAccess, NodeState, connect_options, read_backup_status, run_concurrently};
+use cachewright_live::{ConnectOptions, Error, FleetAccess, NodeState, read_backup_status, run_concurrently};
 use cachewright_model::{AnyNode, Deployment, Model};
 
-/// Reports once for each deployment, with the first of its nodes that could be read.
-pub(crate) fn add_changes(
+/// How to connect to each of some nodes.
+type Connect<'a> = &'a dyn Fn(&[AnyNode<'_>]) -> Vec<Result<ConnectOptions, Error>>;
+
+/// Reports failed and overdue backups once for each deployment, with the first of its nodes that could be read.
+pub fn add_changes(
     model: &Model,
     access: &FleetAccess<'_>,
     states: &[(AnyNode<'_>, NodeState)],
+    connect: Connect<'_>,
     reports: &mut [NodeReport<'_>],
 ) {
     for deployment in model.servers() {
@@ -21,7 +25,7 @@ pub(crate) fn add_changes(
         let mut node_reports =
             reports.iter_mut().filter(|report| std::ptr::eq(report.node.deployment, deployment));
         let Some(changes) = node_reports.find_map(|report| report.outcome.as_mut().ok()) else { continue };
-        let recorded = read_recorded(model, deployment, access, states);
+        let recorded = read_recorded(deployment, access, states, connect);
         let name = deployment.backup_name(&model.name);
         let stored = LocalRestic::new(backup, access.secrets).and_then(|restic| restic.list());
         let newest = stored.as_ref().map(|all| all.iter().rfind(|stored| stored.name == name));
@@ -30,10 +34,10 @@ pub(crate) fn add_changes(
 }
 
 fn read_recorded<'s>(
-    model: &Model,
     deployment: &Deployment,
     access: &FleetAccess<'_>,
     states: &'s [(AnyNode<'_>, NodeState)],
+    connect: Connect<'_>,
 ) -> Vec<Recorded<'s>> {
     let mut nodes = Vec::new();
     let mut servers = Vec::new();
@@ -43,7 +47,7 @@ fn read_recorded<'s>(
             servers.push(server);
         }
     }
-    let targets = servers.into_iter().zip(connect_options(model, &nodes, access));
+    let targets = servers.into_iter().zip(connect(&nodes));
     let replies = run_concurrently(targets, access.concurrency, async |(server, options)| {
         let status = read_backup_status(&options?, server, access.timeouts).await?;
         Ok(Recorded { status, counters: &server.observed.counters })

@@ -11,12 +11,16 @@
 //! | the comparison of a server with its own file, or with its peers | the crate `cachewright-drift-url` |
 //! | whether backups fail, or are overdue | `backups.rs` |
 //! | whether the current roles break `survives` | `placement.rs` |
+//! | whether Services and proxies lead to the primary | `clients.rs` |
+//! | which differences keep a deployment from failing over | `failover.rs` |
 //! | the warnings about running versions | `versions.rs` |
 
+pub mod audit;
 mod backups;
 pub mod baseline;
+mod clients;
+mod failover;
 mod placement;
-mod proxies;
 pub mod report;
 mod rules;
 mod totals;
@@ -27,13 +31,18 @@ use cachewright_change::running::{DriftContext, NodeReport};
 use cachewright_change::{Action, Change, ServerCommand};
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources};
 use cachewright_live::shell::renamed;
-use cachewright_live::{ConnectionDetails, Error, FleetAccess, NodeState, ServiceError, observe};
+use cachewright_live::{
+    ConnectionDetails, Error, FleetAccess, NodeState, ServiceError, connect_options, observe,
+};
 use cachewright_model::spec::{Date, Platform};
 use cachewright_model::{
     AnyNode, Checked, Deployment, ExistingCache, Model, NoSecrets, Property, lower_cache,
 };
 use cachewright_servers::catalog::api::ApiError;
 
+pub use self::backups::add_changes as add_backup_changes;
+pub use self::failover::FailoverAnswers;
+pub use self::placement::add_changes as add_placement_changes;
 pub use self::totals::DriftTotals;
 use crate::baseline::Baseline;
 
@@ -43,6 +52,7 @@ pub struct DriftOptions<'a> {
     pub today: Date,
     /// What the APIs of managed services report. Nodes on these platforms are compared with that, and are not queried.
     pub services: &'a [ServiceReport],
+    pub failover_answers: FailoverAnswers<'a>,
 }
 
 /// The caches of one platform, or why they could not be read.
@@ -76,7 +86,7 @@ pub fn detect<'m>(
     model: &'m Checked<Model>,
     selected: &[AnyNode<'m>],
     access: &FleetAccess<'_>,
-    DriftOptions { baseline, today, services }: DriftOptions<'_>,
+    DriftOptions { baseline, today, services, failover_answers }: DriftOptions<'_>,
     on_done: impl Fn(),
 ) -> Drift<'m> {
     // The API of a managed service has already reported on its nodes. Only the others are queried.
@@ -100,8 +110,9 @@ pub fn detect<'m>(
         let outcome = compare_reported(node.deployment, report).map_err(Error::Service);
         nodes.push(NodeReport::new(node, None, outcome));
     }
-    backups::add_changes(model, access, &states, &mut nodes);
-    proxies::add_changes(model, &mut nodes);
+    failover::mark_causes(model, access.secrets, failover_answers, &states, &mut nodes);
+    backups::add_changes(model, access, &states, &|nodes| connect_options(model, nodes, access), &mut nodes);
+    clients::add_changes(model, access, &states, &mut nodes);
 
     let baseline_warnings = match baseline {
         Some(baseline) => baseline.apply(model, &mut nodes, today),

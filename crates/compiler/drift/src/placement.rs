@@ -4,16 +4,16 @@
 use std::collections::BTreeMap;
 
 use cachewright_change::running::NodeReport;
-use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Subject};
+use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Severity, Subject};
 use cachewright_live::shell::UserShell;
 use cachewright_live::{FleetAccess, NodeState, ObservedSet, Place, PlacedServer, Placement, SetProblem};
 use cachewright_model::failover::can_be_promoted;
 use cachewright_model::spec::Survives;
 use cachewright_model::{AnyNode, Deployment, Model, Topology};
 
-/// Reports once for each deployment, with a primary that could not be replaced. Skips a deployment unless all of its
-/// servers were read.
-pub(crate) fn add_changes(
+/// Reports roles that break `survives` once for each deployment, with a primary that could not be replaced. Skips a
+/// deployment unless all of its servers were read.
+pub fn add_changes(
     model: &Model,
     access: &FleetAccess<'_>,
     states: &[(AnyNode<'_>, NodeState)],
@@ -84,7 +84,10 @@ fn check(
     let action = remedy(deployment, &placement, primary, problem, &access.shell);
     Some((
         primary.name.to_owned(),
-        Change::new(subject, ChangeClass::Changed, wanted, live).note(note).action(action),
+        Change::new(subject, ChangeClass::Changed, wanted, live)
+            .severity(Severity::NoFailover)
+            .note(note)
+            .action(action),
     ))
 }
 

@@ -7,9 +7,8 @@ use cachewright_diagnostic::{Diagnostic, Level, Rule, pluralize};
 use cachewright_lint::check_running_release;
 use cachewright_live::{NodeState, ServerState};
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, ConfigValue, Model};
+use cachewright_model::{AnyNode, Model};
 use cachewright_servers::catalog::{Engine, Target, Version, supported_minors};
-use cachewright_servers::value::Value;
 
 /// A warning for each version with serious known vulnerabilities, and for each with settings that the catalog lacks.
 pub(crate) fn version_warnings(
@@ -36,7 +35,9 @@ pub(crate) fn version_warnings(
         let nodes: Vec<AnyNode<'_>> = states.iter().map(|(node, _)| *node).collect();
         // Some vulnerabilities only affect servers that use a certain module or setting.
         let uses = |index: usize, name: &str| {
-            server(states[index]).is_some_and(|(_, state)| has_setting_or_module(state, name))
+            server(states[index]).is_some_and(|(_, state)| {
+                state.observed.modules.iter().any(|module| module == name) || state.config.uses(name)
+            })
         };
         warnings.extend(check_running_release(model, today, (engine, version), &nodes, uses));
         warnings.extend(
@@ -74,19 +75,6 @@ fn server<'h>((node, state): &'h (AnyNode<'_>, NodeState)) -> Option<(&'h Target
     match state {
         NodeState::Server(reported) if node.deployment.is_server() => Some((node.target(), reported)),
         _ => None,
-    }
-}
-
-/// Whether a module is loaded, or a setting that is off by default is on.
-fn has_setting_or_module(server: &ServerState, name: &str) -> bool {
-    if server.observed.modules.iter().any(|module| module == name) {
-        return true;
-    }
-    match server.config.in_effect(name).value {
-        ConfigValue::Known(Value::Bool(is_on)) => is_on,
-        ConfigValue::Known(Value::Text(text)) => !text.is_empty(),
-        ConfigValue::Known(value) => value.as_number() != Some(0) && value.as_enum() != Some("no"),
-        _ => false,
     }
 }
 

@@ -20,8 +20,10 @@ pub fn advice(error: &Error, connection: &ConnectionDetails) -> String {
 
 /// The advice for a server whose address is not from a spec. `None` if [`next_step`] fits such a server too.
 fn without_spec(error: &Error, origin: AddressOrigin) -> Option<&'static str> {
-    let is_unreachable =
-        matches!(error, Error::NoConnection(_) | Error::ConnectionLost(_) | Error::UnknownServer(_));
+    let is_unreachable = matches!(
+        error,
+        Error::NoConnection(_) | Error::OutOfReach(_) | Error::ConnectionLost(_) | Error::UnknownServer(_)
+    );
     match (origin, error) {
         (AddressOrigin::Peer, Error::NoAuth | Error::NoPerm(_)) => Some(
             "this address comes from another server, and the password is only sent to the servers in `--url`. If the server is yours, add it with `--url`",
@@ -60,7 +62,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         Error::NoAuth | Error::WrongPass(_) | Error::NoPerm(_) => {
             return login_advice(error, connection.login.as_ref());
         }
-        Error::NoConnection(_) | Error::ConnectionLost(_) => {
+        Error::NoConnection(_) | Error::OutOfReach(_) | Error::ConnectionLost(_) => {
             "check that the server is running and that this machine can reach its port. To connect through a tunnel or to Compose, use `--via`"
         }
         Error::Ssh(_) | Error::ForwardingRefused { .. } => {

@@ -87,11 +87,7 @@ impl Connection {
                     retries -= 1;
                     sleep(RETRY_DELAY).await;
                 }
-                Err(error) => {
-                    return Err(error
-                        .downcast()
-                        .unwrap_or_else(|error| Error::NoConnection(io_error_message(&error))));
-                }
+                Err(error) => return Err(error.downcast().unwrap_or_else(|error| connect_error(&error))),
             }
         };
 
@@ -303,7 +299,7 @@ async fn open_stream(
 async fn connect(address: &Address, deadline: Instant) -> io::Result<TcpStream> {
     let lookup = timeout_at(deadline, lookup_host((address.host.as_str(), address.port))).await;
     let addresses: Vec<SocketAddr> =
-        lookup.map_err(|_| io::Error::other("the DNS lookup timed out"))??.collect();
+        lookup.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "the DNS lookup timed out"))??.collect();
     let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
     for (index, candidate) in addresses.iter().enumerate() {
         let remaining = u32::try_from(addresses.len() - index).unwrap_or(u32::MAX);
@@ -311,7 +307,7 @@ async fn connect(address: &Address, deadline: Instant) -> io::Result<TcpStream> 
         match timeout(limit, TcpStream::connect(candidate)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => last_error = error,
-            Err(_) => last_error = io::Error::other("no answer in time"),
+            Err(_) => last_error = io::Error::new(io::ErrorKind::TimedOut, "no answer in time"),
         }
     }
     Err(last_error)
@@ -342,6 +338,16 @@ impl From<io::Error> for Error {
     /// With TLS 1.3, a rejected client certificate only shows up as a read error after the handshake.
     fn from(error: io::Error) -> Self {
         tls_error(&error).unwrap_or_else(|| Error::ConnectionLost(io_error_message(&error)))
+    }
+}
+
+fn connect_error(error: &io::Error) -> Error {
+    use io::ErrorKind::{HostUnreachable, NetworkUnreachable, PermissionDenied, TimedOut};
+    match error.kind() {
+        HostUnreachable | NetworkUnreachable | PermissionDenied | TimedOut => {
+            Error::OutOfReach(io_error_message(error))
+        }
+        _ => Error::NoConnection(io_error_message(error)),
     }
 }
 

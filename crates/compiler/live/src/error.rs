@@ -11,6 +11,9 @@ use crate::{CertificateProblem, KnownSecrets, Masked, TlsConfigError};
 pub enum Error {
     #[error("no connection: {0}")]
     NoConnection(String),
+    /// Unlike a refused connection, this says nothing about the server: the network may be at fault.
+    #[error("no connection: {0}")]
+    OutOfReach(String),
     #[error("ssh to its host failed: {0}")]
     Ssh(String),
     /// `direct` is why a connection without the tunnel has failed too, if one was tried.
@@ -118,6 +121,7 @@ impl Error {
     pub const fn kind(&self) -> ErrorKind {
         match self {
             Error::NoConnection(_)
+            | Error::OutOfReach(_)
             | Error::Ssh(_)
             | Error::ForwardingRefused { .. }
             | Error::ConnectionLost(_)

@@ -48,6 +48,8 @@ pub struct Pod {
     pub ip: Option<String>,
     /// The Kubernetes node. `None` until it is scheduled.
     pub host: Option<String>,
+    /// Whether Services send clients to it.
+    pub is_ready: bool,
 }
 
 /// A running `kubectl port-forward`.
@@ -83,7 +85,10 @@ struct Metadata {
 impl Object {
     /// `None` if the pod has no [`GROUP_LABEL`].
     fn into_pod(mut self) -> Option<Pod> {
+        let mut conditions = self.status["conditions"].as_array().into_iter().flatten();
         Some(Pod {
+            is_ready: conditions
+                .any(|condition| condition["type"] == "Ready" && condition["status"] == "True"),
             group: self.metadata.labels.remove(GROUP_LABEL)?,
             name: self.metadata.name,
             ip: self.status["podIP"].as_str().map(str::to_owned),

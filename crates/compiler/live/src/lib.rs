@@ -117,9 +117,9 @@ pub use self::memcached::MemcachedState;
 pub(crate) use self::memcached::observe_memcached;
 pub use self::observed::{
     ClusterHealth, ClusterNode, ClusterNodes, ClusterView, CommandStats, Contender, Count, Counters,
-    DataJobs, Instance, Link, ListedReplica, Monitored, MonitoredPeers, Observed, ObservedSet, OpenSlot,
-    PlacedServer, Placement, Replication, Role, SetMember, SetProblem, SlabClass, Upstream, choose_primary,
-    choose_seed, healthy_states,
+    DataJobs, Instance, Link, ListedReplica, MAX_SILENCE_SECONDS, Monitored, MonitoredPeers, Observed,
+    ObservedSet, OpenSlot, PlacedServer, Placement, Replication, Role, SetMember, SetProblem, SlabClass,
+    Upstream, choose_primary, choose_seed, healthy_states,
 };
 pub use self::peer_access::{PeerAccess, is_listening, read_peer_access};
 pub use self::place::Place;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ::redis::Value;
-use cachewright_model::users::DEFAULT_USER;
+use cachewright_model::users::{DEFAULT_USER, Users};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -31,21 +31,18 @@ pub async fn read_peer_access(
     commands: &[&'static str],
     timeouts: Timeouts,
 ) -> Result<PeerAccess, Error> {
+    let names: Vec<String> = commands.iter().map(|name| (*name).to_owned()).collect();
+    let known = known_commands(server, &state.config.users, names, timeouts).await?;
+    let missing_commands = known.map(|known| {
+        commands.iter().copied().filter(|name| known.iter().all(|other| other != name)).collect()
+    });
+    let mut access = PeerAccess { missing_commands, ..PeerAccess::default() };
     let users = &state.config.users;
-    let name = server.login.as_ref().and_then(|login| login.user.as_deref()).unwrap_or(DEFAULT_USER);
-    let may_run =
-        |command, sub| users.get(name).is_some_and(|user| user.permissions().allows(command, Some(sub)));
-    let mut access = PeerAccess::default();
-    if may_run("command", "info") {
-        let reply =
-            query(server, &[Request::CommandInfo(commands.to_vec())], timeouts).await?.next::<Vec<Value>>();
-        if let Some(found) = reply.ok().filter(|found| found.len() == commands.len()) {
-            let missing = commands.iter().zip(found).filter(|(_, info)| *info == Value::Nil);
-            access.missing_commands = Some(missing.map(|(name, _)| *name).collect());
-        }
-    }
     // With one user, there is no doubt about which one the sentinels have.
-    if !state.observed.is_cluster_enabled && users.iter().count() > 1 && may_run("client", "list") {
+    if !state.observed.is_cluster_enabled
+        && users.iter().count() > 1
+        && may_run(server, users, ["client", "list"])
+    {
         let has_many_clients =
             state.observed.counters.integer("connected_clients") > Some(MAX_LISTED_CLIENTS);
         let request = if has_many_clients { Request::Subscribers } else { Request::ClientList };
@@ -54,6 +51,29 @@ pub async fn read_peer_access(
         }
     }
     Ok(access)
+}
+
+/// Those of `names` that the server has as commands. `None` if our user may not ask.
+pub(super) async fn known_commands(
+    server: &ConnectOptions,
+    users: &Users,
+    names: Vec<String>,
+    timeouts: Timeouts,
+) -> Result<Option<Vec<String>>, Error> {
+    // Without a name, the server would describe all of its commands.
+    if names.is_empty() || !may_run(server, users, ["command", "info"]) {
+        return Ok(None);
+    }
+    let reply = query(server, &[Request::CommandInfo(names.clone())], timeouts).await?.next::<Vec<Value>>();
+    let found = reply.ok().filter(|found| found.len() == names.len());
+    Ok(found.map(|found| {
+        names.into_iter().zip(found).filter(|(_, info)| *info != Value::Nil).map(|(name, _)| name).collect()
+    }))
+}
+
+fn may_run(server: &ConnectOptions, users: &Users, [command, sub]: [&str; 2]) -> bool {
+    let name = server.login.as_ref().and_then(|login| login.user.as_deref()).unwrap_or(DEFAULT_USER);
+    users.get(name).is_some_and(|user| user.permissions().allows(command, Some(sub)))
 }
 
 fn sentinel_users(client_list: &str) -> BTreeSet<String> {

@@ -30,7 +30,7 @@ pub enum Request {
     ClientList,
     /// The part of `CLIENT LIST` that subscribes to a channel.
     Subscribers,
-    CommandInfo(Vec<&'static str>),
+    CommandInfo(Vec<String>),
     GetStatus(StatusKey),
     /// Shows whether the key exists. Unlike `EXISTS`, it counts as neither a hit nor a miss.
     SizeOfStatus(StatusKey),
@@ -56,7 +56,9 @@ impl Request {
             Request::HelloSubscribers => vec!["PUBSUB", "NUMSUB", HELLO_CHANNEL],
             Request::ClientList => vec!["CLIENT", "LIST"],
             Request::Subscribers => vec!["CLIENT", "LIST", "TYPE", "pubsub"],
-            Request::CommandInfo(names) => [&["COMMAND", "INFO"], names.as_slice()].concat(),
+            Request::CommandInfo(names) => {
+                ["COMMAND", "INFO"].into_iter().chain(names.iter().map(String::as_str)).collect()
+            }
             Request::GetStatus(key) => vec!["GET", key.name()],
             Request::SizeOfStatus(key) => vec!["MEMORY", "USAGE", key.name()],
         };

@@ -10,6 +10,7 @@ use super::certificate::Certificate;
 use super::config::{SettingRows, server_config};
 use super::connection::Timeouts;
 use super::observed::{Observed, Rows};
+use super::peer_access::known_commands;
 use super::query::{ConnectOptions, Replies, RequestError, query};
 use super::request::Request;
 use super::{Error, Identity};
@@ -23,6 +24,9 @@ pub struct ServerState {
     /// Why `CONFIG GET` failed, if it did.
     pub settings_error: Option<RequestError>,
     pub certificate: Option<Certificate>,
+    /// The commands that `rename-command` should have renamed or disabled, and that still have their names. `None` if that
+    /// was not asked.
+    pub unrenamed_commands: Option<Vec<String>>,
 }
 
 impl ServerState {
@@ -51,6 +55,7 @@ impl ServerState {
             config: self.config.clone(),
             settings_error: self.settings_error.clone(),
             certificate: replies.certificate,
+            unrenamed_commands: self.unrenamed_commands.clone(),
         }))
     }
 }
@@ -95,7 +100,19 @@ pub async fn observe_server(
         let listed = query(server, &[Request::ModuleList], timeouts).await?.next();
         config.set_running_modules(&observed.modules, listed.ok().and_then(module_lines));
     }
-    Ok(ServerState { identity, observed, config, settings_error, certificate: replies.certificate })
+    // Only the old names are sent, because the new ones are secrets. One command may have taken the name of another.
+    let renames = &server.renamed_commands;
+    let old_names = renames.keys().filter(|old| !renames.values().any(|new| new.eq_ignore_ascii_case(old)));
+    let unrenamed_commands =
+        known_commands(server, &config.users, old_names.cloned().collect(), timeouts).await?;
+    Ok(ServerState {
+        identity,
+        observed,
+        config,
+        settings_error,
+        certificate: replies.certificate,
+        unrenamed_commands,
+    })
 }
 
 /// The path and the arguments of each module in `MODULE LIST`. `None` before 7.0, and on services that hide them.

@@ -63,11 +63,11 @@ use std::collections::BTreeSet;
 
 use cachewright_diagnostic::{Diagnostic, Level, Rule};
 use cachewright_lint::lint_level;
-use cachewright_live::Link;
-use cachewright_model::Model;
-use cachewright_model::failover::{Doubt, ObstacleRule};
+use cachewright_live::{FleetAccess, Link, NodeState};
+use cachewright_model::failover::{Condition, Doubt, ObstacleRule};
 use cachewright_model::sizing::{Estimate, estimate};
 use cachewright_model::spec::Date;
+use cachewright_model::{AnyNode, Model};
 
 use self::established::{Answer, Established, clients_find};
 pub use self::hit_rate::PredictionError;
@@ -251,6 +251,18 @@ pub fn analyze<'a>(
     }
     report_unknown_answers(&mut analyses);
     analyses
+}
+
+/// Whether each primary of one deployment would be replaced, for `drift`. `states` has the servers of that deployment,
+/// followed by their sentinels.
+pub fn failover_answers(
+    model: &Model,
+    states: &[(AnyNode<'_>, NodeState)],
+    access: &FleetAccess<'_>,
+) -> Vec<Condition> {
+    let nodes = measure::from_states(model, states, access);
+    let servers = nodes.chunk_by(|a, b| a.group_name == b.group_name).next();
+    servers.map_or_default(|servers| established::failover_conditions(&MeasuredSet::new(servers, &nodes)))
 }
 
 /// Keeps a report with an unknown answer from being an all-clear. A problem or an unread node already does that, and

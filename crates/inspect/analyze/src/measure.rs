@@ -59,26 +59,23 @@ pub fn endpoints<'m>(
     nodes: &[AnyNode<'m>],
     access: &FleetAccess<'_>,
 ) -> Vec<MeasureTarget<'m>> {
-    let mut targets = Vec::new();
-    for (node, connect_options) in nodes.iter().zip(cachewright_live::connect_options(model, nodes, access)) {
-        let deployment = node.deployment;
-        let keyspaces =
-            if deployment.is_server() { model.keyspaces_in(&deployment.name).collect() } else { Vec::new() };
-        targets.push(MeasureTarget {
-            group: node.group_dir(),
-            is_linked: deployment.is_sentinel() || !deployment.is_standalone(),
-            name: node.id().to_string(),
-            spec: Some((model, *node)),
-            keyspaces,
-            connection_details: ConnectionDetails::new(model, node, access),
-            endpoint: Endpoint::from_node(model.host(node.host()), node),
-            place: Place::new(model, node, access),
-            connect_options,
-            may_lack_sentinels: false,
-            recent: None,
-        });
-    }
+    let targets = nodes.iter().zip(cachewright_live::connect_options(model, nodes, access));
     targets
+        .map(|(node, connect_options)| MeasureTarget::declared(model, node, access, connect_options))
+        .collect()
+}
+
+/// Nodes of a spec that were read once, by another command. They have no rates and no samples.
+pub(crate) fn from_states<'m>(
+    model: &'m Model,
+    states: &[(AnyNode<'m>, NodeState)],
+    access: &FleetAccess<'_>,
+) -> Vec<MeasuredNode<'m>> {
+    let to_node = |(node, state): &(AnyNode<'m>, NodeState)| {
+        let no_connection = Err(Error::Unsupported("it was already read".to_owned()));
+        MeasureTarget::declared(model, node, access, no_connection).to_node(state.clone().into())
+    };
+    states.iter().map(to_node).collect()
 }
 
 #[derive(Clone, Copy)]
@@ -270,6 +267,30 @@ struct Measurement<'r, 'm> {
 }
 
 impl<'m> MeasureTarget<'m> {
+    fn declared(
+        model: &'m Model,
+        node: &AnyNode<'m>,
+        access: &FleetAccess<'_>,
+        connect_options: Result<ConnectOptions, Error>,
+    ) -> Self {
+        let deployment = node.deployment;
+        let keyspaces =
+            if deployment.is_server() { model.keyspaces_in(&deployment.name).collect() } else { Vec::new() };
+        MeasureTarget {
+            group: node.group_dir(),
+            is_linked: deployment.is_sentinel() || !deployment.is_standalone(),
+            name: node.id().to_string(),
+            spec: Some((model, *node)),
+            keyspaces,
+            connection_details: ConnectionDetails::new(model, node, access),
+            endpoint: Endpoint::from_node(model.host(node.host()), node),
+            place: Place::new(model, node, access),
+            connect_options,
+            may_lack_sentinels: false,
+            recent: None,
+        }
+    }
+
     /// The node before anything but its first reading is known.
     fn to_node(&self, first_reading: Reading) -> MeasuredNode<'m> {
         MeasuredNode {
@@ -458,6 +479,15 @@ impl<'r, 'm> Measurement<'r, 'm> {
             let name_check = check_name(&endpoints[index], node, &address);
             let leads_here = result.unwrap_or(Some(false));
             node.announced_addresses.push(AnnouncedAddress { address, leads_here, name_check });
+        }
+        // A proxy passes TLS through, so its clients verify the certificates of the servers.
+        for (endpoint, node) in endpoints.iter().zip(&mut self.nodes) {
+            let proxy =
+                endpoint.spec.and_then(|(model, declared)| model.verified_proxy_address(declared.deployment));
+            if let Some(address) = proxy.map(Address::from) {
+                let name_check = check_name(endpoint, node, &address);
+                node.announced_addresses.push(AnnouncedAddress { address, leads_here: None, name_check });
+            }
         }
     }
 

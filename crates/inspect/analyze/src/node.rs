@@ -156,7 +156,12 @@ impl MeasuredNode<'_> {
 
     /// Whether it did not answer at all.
     pub(crate) fn is_down(&self) -> bool {
-        matches!(self.error(), Some(Error::NoConnection(_) | Error::Timeout))
+        matches!(self.error(), Some(Error::NoConnection(_) | Error::Timeout)) || self.is_out_of_reach()
+    }
+
+    /// Whether not even its host has answered. The server may then run, and serve the clients on its side of the network.
+    pub(crate) fn is_out_of_reach(&self) -> bool {
+        matches!(self.error(), Some(Error::OutOfReach(_)))
     }
 
     /// `None` unless it is a Redis or Valkey server.

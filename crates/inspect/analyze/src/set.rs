@@ -67,7 +67,7 @@ impl<'a> MeasuredSet<'a> {
                     }
                 };
                 if is_about_this_set {
-                    observed.add_vote(&sentinel.endpoint, &monitored.primary);
+                    observed.add_vote(&sentinel.endpoint, monitored);
                     sentinel_views.push(SentinelView { sentinel, master_name: name, monitored });
                 }
             }

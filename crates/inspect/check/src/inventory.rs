@@ -7,13 +7,15 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use cachewright_compile::{CheckedServer, Compiled};
-use cachewright_diagnostic::{Diagnostic, Sources, Span};
+use cachewright_diagnostic::{Diagnostic, Level, Sources, Span};
 use cachewright_lint::{Gap, gaps};
+use cachewright_model::audit::Audit;
 use cachewright_model::{Deployment, Model, UnknownScope};
 use cachewright_scan::config_kind::is_setting_name;
 use cachewright_servers::catalog::Release;
 
 use super::CheckRun;
+use crate::audit::AuditRow;
 
 /// How much of a server's configuration could be checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
@@ -37,9 +39,47 @@ pub struct ServerRow {
     pub coverage: Coverage,
     /// What could not be read, such as `version` or a setting's name.
     pub unknown: BTreeSet<String>,
+    /// Only for files that are not a spec. The nodes of a deployment can differ.
+    audit: Audit,
 }
 
 impl CheckRun {
+    /// A row for each node of each spec, and then for each server of the other files.
+    pub fn audit(&self) -> Vec<AuditRow> {
+        let mut rows = Vec::new();
+        for (path, spec) in self.specs.specs.iter().zip(&self.specs.compiled) {
+            let Some(model) = &spec.model else { continue };
+            for deployment in &model.deployments {
+                let release = ServerRow::declared(model, deployment, &spec.sources).release;
+                // Lowering goes on after an error, so the answers would be about another server than the one that is meant.
+                let has_errors =
+                    spec.diagnostics.iter().any(|found| found.level == Level::Error && !found.rule.is_lint());
+                let audits = if has_errors {
+                    vec![Audit::default(); deployment.nodes.len()]
+                } else {
+                    Audit::of_nodes(model, deployment)
+                };
+                rows.extend(deployment.nodes.iter().zip(audits).map(|(node, audit)| AuditRow {
+                    file: path.to_string_lossy().into_owned(),
+                    name: deployment.dir_name(),
+                    node: Some(node.id.to_string()),
+                    copies: 1,
+                    version: release.map(|release| release.to_string()),
+                    audit,
+                }));
+            }
+        }
+        rows.extend(unique(self.servers_without_spec()).into_iter().map(|row| AuditRow {
+            version: row.release.filter(|_| !row.is_release_assumed).map(|release| release.to_string()),
+            file: row.file,
+            name: row.name,
+            node: None,
+            copies: row.copies,
+            audit: row.audit,
+        }));
+        rows
+    }
+
     /// Sorted by file. A server that several stacks share is listed once, with its lowest coverage.
     pub fn servers(&self) -> Vec<ServerRow> {
         let mut rows = Vec::new();
@@ -52,16 +92,25 @@ impl CheckRun {
                     .map(|deployment| ServerRow::declared(model, deployment, &spec.sources)),
             );
         }
+        rows.extend(self.servers_without_spec());
+        unique(rows)
+    }
+
+    fn servers_without_spec(&self) -> Vec<ServerRow> {
+        let mut rows = Vec::new();
         for (_, stack) in &self.stacks {
             rows.extend(stack.servers.iter().map(|server| ServerRow::existing(server, &stack.sources)));
         }
         rows.extend(self.unread.iter().flat_map(|(unit, result)| ServerRow::unread(unit, result)));
-
-        // `dedup` keeps the first row, so the lowest coverage must come first.
-        rows.sort_by_cached_key(|row| (row.identity(), std::cmp::Reverse(row.coverage)));
-        rows.dedup_by_key(|row| row.identity());
         rows
     }
+}
+
+fn unique(mut rows: Vec<ServerRow>) -> Vec<ServerRow> {
+    // `dedup` keeps the first row, so the lowest coverage must come first.
+    rows.sort_by_cached_key(|row| (row.identity(), std::cmp::Reverse(row.coverage)));
+    rows.dedup_by_key(|row| row.identity());
+    rows
 }
 
 impl ServerRow {
@@ -81,6 +130,7 @@ impl ServerRow {
             line: position.start.line,
             coverage: Coverage::Settings,
             unknown: BTreeSet::new(),
+            audit: Audit::default(),
         }
     }
 
@@ -135,6 +185,7 @@ impl ServerRow {
             is_release_assumed: server.is_release_assumed,
             coverage: if unknown.is_empty() { Coverage::Settings } else { Coverage::Partial },
             unknown,
+            audit: server.audit.clone(),
             ..Self::new(&server.name, server.name.span, sources)
         }
     }

@@ -1,11 +1,12 @@
 //! The command `check`: it finds the inputs, checks each, and drops repeated and allowed findings. [`CheckRun`] is the result.
 //!
 //! `cachewright-compile` checks a spec, and `cachewright-scan` other people's files. The rules are in `cachewright-lint`.
-//! The table and the summary that `check` ends with are in `inventory.rs` and [`report`].
+//! The table and the summary that `check` ends with are in `inventory.rs` and [`report`], and the table for an audit in [`audit`].
 //!
 //! An input is a spec or a *stack*: a set of other files that are read together, such as a Compose project. A
 //! *named* input is on the command line; the others were found by searching a directory.
 
+pub mod audit;
 mod environments;
 mod example;
 mod fragments;
@@ -109,6 +110,18 @@ pub fn check_inputs(reader: &ConfinedReader, paths: &[PathBuf], options: &CheckO
         skipped: found.skipped,
         errors: found.errors,
     }
+}
+
+/// The specs among some files and in some directories, without the layers that they extend.
+pub fn find_specs(reader: &ConfinedReader, paths: &[PathBuf], today: Date) -> Vec<PathBuf> {
+    let (dirs, files): (Vec<PathBuf>, Vec<PathBuf>) = paths.iter().cloned().partition(|path| path.is_dir());
+    let with_result = |path: PathBuf| {
+        let compiled = compile(&path, reader, today);
+        (path, compiled)
+    };
+    let found = discover(reader, &dirs, &Excludes::default()).found_specs.into_iter().map(with_result);
+    let found = found.filter(|(path, spec)| is_spec(path, spec, reader));
+    split_layers(files.into_iter().map(with_result).chain(found).collect(), reader).specs
 }
 
 /// Silences the advice for production if the file that it points into, or the stack's first file, is for development.

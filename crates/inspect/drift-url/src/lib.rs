@@ -12,6 +12,7 @@ use cachewright_change::running::{
     NodeReport, certificate, check_working_dir, compare_version, expect_options_of_units, hidden_settings,
     serving,
 };
+use cachewright_change::severity::{Duties, assess};
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, REPLICATION_LOGIN, Subject, config};
 use cachewright_diagnostic::quoted_list;
 use cachewright_drift::report::NodeLabel;
@@ -31,9 +32,10 @@ use cachewright_servers::names::{
     AVAILABILITY_ZONE, BIND, BIND_SOURCE_ADDR, CLUSTER_ANNOUNCE_BUS_PORT, CLUSTER_ANNOUNCE_CLIENT_IPV4,
     CLUSTER_ANNOUNCE_CLIENT_IPV6, CLUSTER_ANNOUNCE_HOSTNAME, CLUSTER_ANNOUNCE_HUMAN_NODENAME,
     CLUSTER_ANNOUNCE_IP, CLUSTER_ANNOUNCE_PORT, CLUSTER_ANNOUNCE_TLS_PORT, CLUSTER_CONFIG_FILE, CLUSTER_PORT,
-    DBFILENAME, DIR, LISTEN, LOGFILE, NAPI_IDS, PIDFILE, PORT, RENAME_COMMAND, REPLICA_ANNOUNCE_IP,
-    REPLICA_ANNOUNCE_PORT, REPLICA_PRIORITY, REPLICAOF, REQUIREPASS, SYSLOG_IDENT, TLS_CERT_FILE,
-    TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE, TLS_PORT, UNIX_SOCKET, UNIXSOCKET,
+    DBFILENAME, DIR, LISTEN, LOGFILE, MAXMEMORY_POLICY, NAPI_IDS, PIDFILE, PORT, RENAME_COMMAND,
+    REPLICA_ANNOUNCE_IP, REPLICA_ANNOUNCE_PORT, REPLICA_PRIORITY, REPLICAOF, REQUIREPASS, SYSLOG_IDENT,
+    TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE, TLS_KEY_FILE, TLS_PORT, UNIX_SOCKET,
+    UNIXSOCKET,
 };
 
 /// Settings in which peers are expected to differ: they identify a node, say where it runs, or rank it in a failover.
@@ -103,14 +105,13 @@ impl<'m> Comparison<'m> {
     ) {
         let outcome = server.state.config().map(|running| {
             let mut changes = changes(running);
-            changes.extend(state_changes(&server.state));
+            add_state_changes(&mut changes, &server.state);
             changes.extend(self.misdirections.remove(&server.network_address().to_string()));
             if let Some(served) = server.state.certificate() {
                 let now = time::OffsetDateTime::now_utc();
                 changes.extend(certificate::overdue(served, "make the server load them", now));
             }
-            // Changes that let clients in without a password come first.
-            changes.sort_by_key(|change| (!change.allows_anonymous_access, change.subject.clone()));
+            changes.sort_by(|a, b| a.subject.cmp(&b.subject));
             changes
         });
         self.nodes.push(NodeReport::new(node, Some(&server.state), outcome.map_err(Clone::clone)));
@@ -120,16 +121,24 @@ impl<'m> Comparison<'m> {
 }
 
 /// What is wrong with a server, whatever it is compared with.
-fn state_changes(state: &NodeState) -> Vec<Change> {
+fn add_state_changes(changes: &mut Vec<Change>, state: &NodeState) {
     match state {
-        NodeState::Server(server) => serving::compare(server),
+        NodeState::Server(server) => serving::add_changes(changes, server),
         NodeState::Sentinel(sentinel) => {
-            let monitored = sentinel.observed.monitored.iter().flatten().flatten();
-            monitored
-                .filter_map(|(name, monitored)| serving::monitored_primary(name, &monitored.primary))
-                .collect()
+            let monitors = sentinel.observed.monitors();
+            changes.extend(
+                monitors.filter_map(|(name, monitored)| serving::monitored_primary(name, &monitored.primary)),
+            );
         }
-        NodeState::Memcached(_) | NodeState::Unknown(_) => Vec::new(),
+        NodeState::Memcached(_) | NodeState::Unknown(_) => {}
+    }
+}
+
+/// Without a spec, only its policy shows that a server is a cache.
+fn duties(server: &FoundServer, wanted: &ServerConfig) -> Duties {
+    Duties {
+        is_primary: server.state.observed().is_some_and(Observed::is_primary),
+        is_cache: wanted.in_effect(MAXMEMORY_POLICY).evicts_any_key(),
     }
 }
 
@@ -291,6 +300,7 @@ fn changes_from_file(found: &FoundServer, running: &ServerConfig, file: &FleetMe
         !is_unknown
     });
     changes.extend(config::from_differences(differences, running, &wanted));
+    assess(&mut changes, running, &wanted, duties(found, &wanted));
     changes.extend(hidden_settings(running));
     check_working_dir(&mut changes, running, &wanted);
     // Without a runtime, the input is a bare config file.
@@ -416,5 +426,6 @@ fn changes_from_peer(server: &FoundServer, reference: &FoundServer) -> Vec<Chang
             ));
         }
     }
+    assess(&mut changes, own, other, duties(server, other));
     changes
 }

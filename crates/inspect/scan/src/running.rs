@@ -115,7 +115,7 @@ pub fn add_servers_for_import<'d>(
 /// Whether a server is only down or busy, so that the spec may still list it. The addresses in a spec are trusted, so a
 /// server that asks for a password, or has a wrong certificate, must stay out.
 fn is_outage(error: &Error) -> bool {
-    matches!(error, Error::NoConnection(_) | Error::ConnectionLost(_) | Error::Timeout)
+    matches!(error, Error::NoConnection(_) | Error::OutOfReach(_) | Error::ConnectionLost(_) | Error::Timeout)
         || error.kind() == ErrorKind::Busy
 }
 

@@ -4,7 +4,7 @@
 //! A platform *has hosts* if its servers run directly on machines.
 
 use cachewright_change::managed::{self, Cache, OldSide, replacement};
-use cachewright_change::risks::{ENABLE_AOF_FIRST, Harm};
+use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_model::access::{Authentication, authentication};
 use cachewright_model::sizing::footprint::ContainerMemory;
@@ -205,6 +205,9 @@ fn resolver_change(old: &AnyNode<'_>, new: &AnyNode<'_>) -> Option<Change> {
         .then(|| changed("resolver", before.to_owned(), after.to_owned()).action(Action::Restart))
 }
 
+const ENABLE_AOF_LIVE: &str = "run `apply --no-ssh` before you install the new file: it turns the setting on, and waits for the \
+                               append-only file";
+
 /// Gives the changes of a node on a host the cost that they have there.
 pub(super) fn adjust_for_host(node: &AnyNode<'_>, changes: &mut [Change]) {
     let platform = node.platform();
@@ -229,7 +232,8 @@ pub(super) fn adjust_for_host(node: &AnyNode<'_>, changes: &mut [Change]) {
         }
         // There is no start.sh, which would stop a restart with an empty append-only file.
         if platform.has_plain_files() && has_aof && change.is_setting(APPENDONLY) {
-            change.note = Some(ENABLE_AOF_FIRST.to_owned());
+            change.hazard = Some(Harm::MissingAof.hazard());
+            change.note = Some(ENABLE_AOF_LIVE.to_owned());
         }
     }
 }

@@ -63,19 +63,9 @@ pub fn shared_changes<'a>(
 
 /// Whether two nodes have the same change. The spans do not count, because they may differ between nodes.
 fn is_same(one: &Change, other: &Change) -> bool {
-    let Change {
-        subject,
-        class,
-        wanted,
-        live,
-        action,
-        hazard,
-        note,
-        access,
-        span: _,
-        old_span: _,
-        allows_anonymous_access: _,
-    } = one;
-    (subject, class, wanted, live) == (&other.subject, &other.class, &other.wanted, &other.live)
+    let Change { subject, class, wanted, live, action, hazard, note, access, severity, span: _, old_span: _ } =
+        one;
+    (subject, class, severity) == (&other.subject, &other.class, &other.severity)
+        && (wanted, live) == (&other.wanted, &other.live)
         && (action, hazard, note, access) == (&other.action, &other.hazard, &other.note, &other.access)
 }

@@ -9,7 +9,7 @@ use cachewright_model::AnyNode;
 use unicode_width::UnicodeWidthStr;
 
 use crate::wording::{self, Values};
-use crate::{Change, Subject};
+use crate::{Change, Severity, Subject};
 
 /// The space between columns.
 const GAP: usize = 2;
@@ -37,6 +37,8 @@ pub struct Row<'a> {
     pub values: Values,
     pub cost: String,
     pub fix: Vec<FixStep>,
+    /// Whether to leave out the risk of the fix, and the note of a difference without a severity.
+    pub is_brief: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,7 +50,13 @@ pub enum FixStep {
 
 impl<'a> Row<'a> {
     pub fn new(change: &'a Change) -> Self {
-        Row { change, values: wording::values(change), cost: wording::cost(change), fix: Vec::new() }
+        Row {
+            change,
+            values: wording::values(change),
+            cost: wording::cost(change),
+            fix: Vec::new(),
+            is_brief: false,
+        }
     }
 }
 
@@ -171,10 +179,18 @@ fn write_stacked(page: &mut TerminalText, Cells { subject, values, cost }: &Cell
 }
 
 fn write_details(page: &mut TerminalText, row: &Row<'_>) {
-    if let Some(warning) = wording::warning(row.change) {
+    // What a difference does now comes before the risk of its fix.
+    let (effect, note) = match row.change.note.as_deref() {
+        note if row.change.severity == Severity::Other => (None, note.filter(|_| !row.is_brief)),
+        effect => (effect, None),
+    };
+    if let Some(effect) = effect {
+        page.paragraph(DETAIL_INDENT, effect, Style::new());
+    }
+    if let Some(warning) = wording::warning(row.change).filter(|_| !row.is_brief) {
         write_warning(page, DETAIL_INDENT, &warning);
     }
-    if let Some(note) = &row.change.note {
+    if let Some(note) = note {
         page.paragraph(DETAIL_INDENT, note, Style::new());
     }
     let mut label = FIX_LABEL;

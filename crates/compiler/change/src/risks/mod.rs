@@ -15,8 +15,8 @@ use cachewright_servers::names::{
     CLUSTER_REPLICA_NO_FAILOVER, CLUSTER_REPLICA_VALIDITY_FACTOR, REPLICA_PRIORITY,
 };
 
-pub use self::settings::{DATA_SETTINGS, setting_hazard};
-pub(crate) use self::settings::{later_hazard, possible_hazard, rules_out};
+pub use self::settings::{DATA_SETTINGS, is_harmless, setting_hazard};
+pub(crate) use self::settings::{effect_of_edit, later_hazard, possible_hazard, rules_out};
 use super::types::{Hazard, Risk};
 
 /// With `appendonly yes`, a server ignores its RDB file at startup.

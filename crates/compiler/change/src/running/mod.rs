@@ -6,18 +6,20 @@ mod notices;
 mod server;
 pub mod serving;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use cachewright_live::{Counters, Error, Identity, NodeState, ServerState};
+use cachewright_live::{Counters, Error, Identity, NodeState, SentinelState, ServerState};
 use cachewright_model::spec::Date;
-use cachewright_model::{AnyNode, Checked, Model, NodeKind, SecretSource};
-use cachewright_servers::names::REPLICA_PRIORITY;
+use cachewright_model::{AnyNode, Checked, Model, NodeKind, Origin, SecretSource, ServerConfig, SettingKey};
+use cachewright_servers::names::{BIND, REPLICA_PRIORITY};
+use cachewright_servers::value::Value;
 
 use self::certificate::HostCertificates;
 pub use self::group::monitor::monitor_commands;
 pub use self::group::roles::OUTSIDE_LINK_ADVICE;
 pub use self::server::{check_working_dir, compare_version, expect_options_of_units, hidden_settings};
-use crate::{Change, ChangeClass, SecretCache, Subject, managed};
+use crate::{Action, Change, ChangeClass, SecretCache, Severity, Subject, managed};
 
 /// The result of the comparison for one node.
 #[derive(Debug, Clone)]
@@ -84,10 +86,16 @@ pub fn compare<'m>(
     compare_certificates(model, states, &mut reports, context);
     for report in &mut reports {
         if let Ok(differences) = &mut report.outcome {
-            // A server that lets anyone in is the most urgent difference, so it comes first.
-            differences.sort_by(|a, b| {
-                (!a.allows_anonymous_access, &a.subject).cmp(&(!b.allows_anonymous_access, &b.subject))
-            });
+            if report.node.platform().has_plain_files() {
+                let advice = "run `apply --no-ssh`, which changes this login on all sentinels in the order that keeps \
+                              their quorum: see `cachewright explain secrets#logins-of-sentinels`";
+                server::withhold_login_commands(
+                    differences,
+                    &report.node,
+                    &Action::Manual(advice.to_owned()),
+                );
+            }
+            differences.sort_by(|a, b| a.subject.cmp(&b.subject));
         }
     }
     reports
@@ -117,6 +125,7 @@ fn expect_held_replica(changes: &mut [Change], node: &AnyNode<'_>, reported: &Se
         && reported.observed.upstream().is_some_and(|upstream| !upstream.is_up);
     for change in changes.iter_mut().filter(|change| is_held && change.is_setting(REPLICA_PRIORITY)) {
         change.class = ChangeClass::Expected;
+        change.severity = Severity::Other;
         change.action = None;
         change.note = Some("it has not synced yet, so Sentinel must not promote it".to_owned());
     }
@@ -136,7 +145,14 @@ fn compare_node(
             if node.deployment.managed.is_some() {
                 return Ok(managed::compare_endpoint(model, node, reported, secrets));
             }
-            let mut changes = server::compare(model, node, &reported.identity, &reported.config, secrets);
+            let mut changes = server::compare(
+                model,
+                node,
+                &reported.identity,
+                &reported.config,
+                reported.observed.is_primary(),
+                secrets,
+            );
             // A server that refuses CONFIG GET would refuse CONFIG SET too.
             if reported.settings_error.is_some() {
                 for change in
@@ -146,24 +162,42 @@ fn compare_node(
                 }
             }
             expect_held_replica(&mut changes, node, reported);
-            changes.extend(serving::compare(reported));
+            serving::add_changes(&mut changes, reported);
             Ok(changes)
         }
         (NodeKind::Sentinel, NodeState::Sentinel(reported)) if reported.identity.is_sentinel => {
-            let mut changes = server::compare(model, node, &reported.identity, &reported.config, secrets);
+            let config = with_bound_addresses(node, reported);
+            let mut changes = server::compare(model, node, &reported.identity, &config, false, secrets);
             if let Some(Err(error)) = &reported.observed.monitored {
                 changes.push(Change::unreadable(Subject::AllWatches, format!("SENTINEL MASTERS: {error}")));
             }
             Ok(changes)
         }
         (NodeKind::Memcached, NodeState::Memcached(reported)) => {
-            Ok(server::compare(model, node, &reported.identity, &reported.config, secrets))
+            Ok(server::compare(model, node, &reported.identity, &reported.config, true, secrets))
         }
         // Another kind of server answered than the spec has at this address.
         (_, NodeState::Server(reported)) => unexpected(&reported.identity),
         (_, NodeState::Sentinel(reported)) => unexpected(&reported.identity),
         (_, NodeState::Memcached(reported)) => unexpected(&reported.identity),
     }
+}
+
+/// The configuration of a sentinel, with the `bind` that its `INFO` shows. Our units and manifests restart a sentinel for
+/// any edit, so only plain files can have another one.
+fn with_bound_addresses<'s>(node: &AnyNode<'_>, reported: &'s SentinelState) -> Cow<'s, ServerConfig> {
+    let mut config = Cow::Borrowed(&reported.config);
+    if let Some(addresses) =
+        reported.observed.bound_addresses.as_ref().filter(|_| node.platform().has_plain_files())
+    {
+        let value = Value::Addresses(addresses.iter().map(|address| address.as_bytes().to_vec()).collect());
+        config.to_mut().set(
+            &SettingKey::setting(&reported.config.target, BIND),
+            vec![value],
+            Origin::Reported,
+        );
+    }
+    config
 }
 
 /// Finds nodes whose addresses reach the same process, which shows in an equal run ID. Returns a copy of `states` in

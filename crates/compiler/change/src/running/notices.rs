@@ -4,6 +4,7 @@
 use cachewright_model::ServerConfig;
 use cachewright_servers::names::{DIR, LRU_CRAWLER_SLEEP, PROC_TITLE_TEMPLATE, SSL_CHAIN_CERT};
 
+use crate::Severity;
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 
 /// The directory in which certificates.sh and memcached-tls.sh keep a copy of the last TLS files that worked.
@@ -49,6 +50,7 @@ fn explain_title(change: &mut Change, running: &ServerConfig) {
     for word in title.split(' ') {
         // See `keep_unreplicated_data` in crashes.sh.
         if let Some(dir) = word.strip_prefix("set-aside=") {
+            change.severity = Severity::DataAtRisk;
             notes.push(format!(
                 "writes may be lost: this server stopped as the primary, and a replica that may lack its last writes \
                  replaced it. Its data was set aside in {}/{dir}: see `cachewright explain rollout#data-that-was-set-aside`",

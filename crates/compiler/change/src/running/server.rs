@@ -12,6 +12,7 @@ use cachewright_servers::names::{
 
 use super::notices;
 use crate::secrets::SecretCache;
+use crate::severity::{Duties, Severity, assess};
 use crate::types::{Action, Change, ChangeClass, ComparedValue, Subject};
 use crate::{config, tls_move};
 
@@ -24,6 +25,7 @@ pub(super) fn compare(
     node: &AnyNode<'_>,
     identity: &Identity,
     running: &ServerConfig,
+    is_primary: bool,
     secrets: &SecretCache<'_>,
 ) -> Vec<Change> {
     let deployment = node.deployment;
@@ -36,6 +38,12 @@ pub(super) fn compare(
             wanted.assume_image_of(running);
         }
         changes.extend(config::changes(running, &wanted));
+        assess(
+            &mut changes,
+            running,
+            &wanted,
+            Duties { is_primary, is_cache: deployment.is_cache_node(node.node) },
+        );
         changes.extend(hidden_settings(running));
         if node.platform().has_plain_files() {
             check_working_dir(&mut changes, running, &wanted);
@@ -53,7 +61,9 @@ pub(super) fn compare(
         *users =
             skipped(Subject::AllUsers, "clients cannot list the users: give the sentinels an `observer`");
     }
-    withhold_login_commands(&mut changes, node);
+    if !node.platform().has_plain_files() {
+        withhold_login_commands(&mut changes, node, &Action::Restart);
+    }
     notices::explain(&mut changes, running);
     tls_move::adjust(&mut changes, running, node);
     // These addresses differ from the spec on purpose: the container's script sets them at each start.
@@ -95,7 +105,7 @@ pub fn hidden_settings(running: &ServerConfig) -> Option<Change> {
 
 /// Replaces the commands that change the login between sentinels. They only keep the quorum in an order that spans all
 /// sentinels, and need the old password.
-fn withhold_login_commands(changes: &mut [Change], node: &AnyNode<'_>) {
+pub(super) fn withhold_login_commands(changes: &mut [Change], node: &AnyNode<'_>, action: &Action) {
     if !node.deployment.is_sentinel() {
         return;
     }
@@ -110,11 +120,6 @@ fn withhold_login_commands(changes: &mut [Change], node: &AnyNode<'_>) {
     if !changes.iter().any(|change| change.class.is_drift() && is_login(change)) {
         return;
     }
-    let action = if node.platform().has_plain_files() {
-        Action::Manual("follow the steps in `cachewright explain secrets#logins-of-sentinels`".to_owned())
-    } else {
-        Action::Restart
-    };
     for change in changes.iter_mut().filter(|change| change.class.is_drift()) {
         if is_login(change) || is_user(change, DEFAULT_USER) {
             change.action = Some(action.clone());
@@ -140,6 +145,7 @@ pub fn check_working_dir(changes: &mut Vec<Change>, running: &ServerConfig, want
             let advice = "start the server with a `dir`, which is `data-dir` in a spec. It loses its keys when it stops, so \
                           first copy them: see `cachewright explain files#the-data-directory`";
             Change::new(subject, ChangeClass::Changed, wanted, ComparedValue::Text(dir.to_owned()))
+                .severity(Severity::DataAtRisk)
                 .note("under a package's unit, the server cannot save here, and refuses all writes once a snapshot has failed")
                 .action(Action::Manual(advice.to_owned()))
         }

@@ -25,9 +25,6 @@ use super::secrets::missing_secret_reason;
 use super::types::{Action, Change, ChangeClass, ComparedValue, Hazard, ServerCommand, Subject};
 use crate::risks::{Harm, new_powers, reinterpreted_rules};
 
-/// The note for a server without a password.
-pub(super) const ANONYMOUS_ACCESS_NOTE: &str = "anyone who reaches the port can use the server";
-
 /// What it takes to get from the `old` users to the `new` ones. If `requirepass_differs`, that setting has a change
 /// of its own, so the passwords of the default user are not reported again.
 pub(super) fn changes(
@@ -222,7 +219,7 @@ impl ChangedUser<'_> {
         let loss = self.locks_out().then(|| Harm::LostPermissions.hazard().for_user(self.name));
         let hazard = loss.into_iter().chain(gain).reduce(Hazard::and);
 
-        let mut notes = describe_live(&shown);
+        let notes = describe_live(&shown);
         // New passwords get a change of their own, so that they need not wait for a risky one. But not for a user
         // with `nopass`: adding a password turns that off, and every client would need the password at once.
         let mut passwords = None;
@@ -231,18 +228,10 @@ impl ChangedUser<'_> {
             shown.added_passwords.clear();
         }
 
-        // The flag describes the old state, which this change ends.
-        let allows_anonymous_access = self.name == DEFAULT_USER
-            && allows_anonymous_access(self.old)
-            && !allows_anonymous_access(self.new);
-        if allows_anonymous_access {
-            notes.push(ANONYMOUS_ACCESS_NOTE.to_owned());
-        }
         shown.stays_off = !self.old.permissions().enabled && !self.new.permissions().enabled;
         let change = self.change(display_rules(self.new), display_rules(self.old), shown);
         let change = change.action(Action::Commands(commands));
-        let change =
-            Change { hazard, allows_anonymous_access, ..self.note_if_running(change, notes.join("; ")) };
+        let change = Change { hazard, ..self.note_if_running(change, notes.join("; ")) };
         std::iter::once(change).chain(passwords).collect()
     }
 
@@ -316,9 +305,4 @@ impl ChangedUser<'_> {
 
 fn is_or_are(count: usize) -> &'static str {
     if count == 1 { "is" } else { "are" }
-}
-
-/// Whether anyone can log in and run commands.
-fn allows_anonymous_access(account: &User) -> bool {
-    account.is_open() && account.permissions().all_selectors().any(|selector| !selector.has_no_commands())
 }

@@ -102,6 +102,8 @@ pub struct DiagnosticJson {
     certainty: Option<&'static str>,
     pub edits: Vec<EditJson>,
     deployment: Option<String>,
+    /// `deployment`, and all others that have this finding.
+    deployments: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -169,6 +171,7 @@ impl SpanResolver<'_> {
             certainty: None,
             edits: Vec::new(),
             deployment: diagnostic.owner.as_ref().map(|owner| owner.name().clone()),
+            deployments: diagnostic.owners().map(|owner| owner.name().clone()).collect(),
         };
         if let Some(fix) = &diagnostic.fix {
             self.fix(fix, &mut json);

@@ -1,8 +1,8 @@
 //! Converts drift to diagnostics for the CI formats.
 
-use cachewright_change::report::grouping::{node_indexes_by_deployment, shared_changes};
+use cachewright_change::report::grouping::{SharedChanges, node_indexes_by_deployment, shared_changes};
 use cachewright_change::running::NodeReport;
-use cachewright_change::{Change, ChangeClass, wording};
+use cachewright_change::{Change, ChangeClass, Severity, wording};
 use cachewright_diagnostic::builtin::NOT_CHECKED;
 use cachewright_diagnostic::output::ci;
 use cachewright_diagnostic::output::ci::{CiFormat, RepositoryPath, Suite};
@@ -13,40 +13,62 @@ use super::fix::DriftFix;
 use super::{DriftReport, format_wanted_value};
 use crate::rules::{ACCEPTED_DRIFT, DRIFTED, EXPECTED_CHANGE};
 
-/// One suite for each deployment, then one for the version warnings and one for the baseline.
 pub(super) fn render(
-    report: &DriftReport<'_>,
+    reports: &[DriftReport<'_>],
     format: CiFormat,
     verbose: bool,
     paths: RepositoryPath,
 ) -> String {
+    let is_listed = |change: &Change| verbose || change.class != ChangeClass::Skipped;
     let mut suites = Vec::new();
-    for (name, indexes) in node_indexes_by_deployment(report.deployment_names()) {
-        // GitHub shows only ten errors per step, so nodes share a diagnostic. A JUnit case needs its own node's fix.
-        let nodes_per_diagnostic = if format == CiFormat::Junit { 1 } else { indexes.len() };
-        let differences =
-            indexes.chunks(nodes_per_diagnostic).flat_map(|indexes| differences(report, indexes, verbose));
-        let others = indexes
-            .iter()
-            .flat_map(|index| unchecked(report, *index).into_iter().chain(accepted(&report.nodes[*index])));
-        let nodes = indexes.iter().map(|index| report.node_name(*index)).collect();
-        suites.push(Suite { nodes, ..Suite::new(&name, differences.chain(others), report.sources) });
+    // GitHub shows only ten errors per step, so the worst come first, and nodes share a diagnostic.
+    if format != CiFormat::Junit {
+        for severity in Severity::ALL {
+            suites.extend(reports.iter().map(|report| {
+                let groups =
+                    report.shared_changes(|change| change.severity == *severity && is_listed(change));
+                Suite::new(severity.name(), differences(report, groups), report.sources)
+            }));
+        }
     }
-    if !report.version_warnings.is_empty() {
-        suites.push(Suite::new("server versions", report.version_warnings.to_vec(), report.sources));
+    for report in reports {
+        for (name, indexes) in node_indexes_by_deployment(report.deployment_names()) {
+            // A JUnit case needs its own node's fix.
+            let of_node = |index: &usize| {
+                shared_changes(|index| report.nodes[index].differences(), &[*index], is_listed)
+            };
+            let groups = indexes.iter().filter(|_| format == CiFormat::Junit).flat_map(of_node);
+            let others = indexes.iter().flat_map(|index| {
+                unchecked(report, *index).into_iter().chain(accepted(&report.nodes[*index]))
+            });
+            let diagnostics = differences(report, groups).into_iter().chain(others);
+            let nodes = indexes.iter().map(|index| report.node_name(*index)).collect();
+            suites.push(Suite { nodes, ..Suite::new(&report.qualified(&name), diagnostics, report.sources) });
+        }
+        if !report.version_warnings.is_empty() {
+            let name = report.qualified("server versions");
+            suites.push(Suite::new(&name, report.version_warnings.to_vec(), report.sources));
+        }
+        if let Some(baseline) = report.baseline {
+            suites.push(Suite::new(baseline.name, baseline.diagnostics.to_vec(), baseline.sources));
+        }
     }
-    if let Some(baseline) = report.baseline {
-        suites.push(Suite::new(baseline.name, baseline.diagnostics.to_vec(), baseline.sources));
-    }
+    let spec = reports
+        .first()
+        .filter(|report| report.environment.is_none())
+        .map(|report| report.model.name.as_str());
     // Only errors fail a JUnit test case.
-    ci::render(format, "drift", Some(&report.model.name), suites, |_, level| level == Level::Error, paths)
+    ci::render(format, "drift", spec, suites, |_, level| level == Level::Error, paths)
 }
 
-/// One diagnostic for each difference of the nodes at `indexes`. Nodes with the same difference share it.
-fn differences(report: &DriftReport<'_>, indexes: &[usize], verbose: bool) -> Vec<Diagnostic> {
-    let is_listed = |change: &Change| verbose || change.class != ChangeClass::Skipped;
+/// One diagnostic for each difference, with the nodes that share it. The worst come first.
+fn differences<'a>(
+    report: &DriftReport<'_>,
+    groups: impl IntoIterator<Item = SharedChanges<'a>>,
+) -> Vec<Diagnostic> {
     let mut diagnostics = Vec::new();
-    for group in shared_changes(|index| report.nodes[index].differences(), indexes, is_listed) {
+    for mut group in groups {
+        group.differences.sort_by_key(|change| change.severity);
         for change in group.differences {
             let rule = match change.class {
                 ChangeClass::Changed | ChangeClass::NotInSpec => DRIFTED,
@@ -54,8 +76,9 @@ fn differences(report: &DriftReport<'_>, indexes: &[usize], verbose: bool) -> Ve
                 ChangeClass::Unreadable | ChangeClass::Skipped => NOT_CHECKED,
             };
             let mut diagnostic = describe(rule, &report.nodes[group.node_indexes[0]], change);
-            if change.class.counts_as_drift(report.deny_expected) {
-                diagnostic.level = Level::Error;
+            if report.is_drift(change) {
+                diagnostic.level =
+                    if change.severity <= report.fail_on { Level::Error } else { Level::Warning };
             } else if change.class == ChangeClass::Skipped {
                 diagnostic.level = Level::Hint;
             }
@@ -95,6 +118,11 @@ fn describe(rule: &'static Rule, report: &NodeReport<'_>, change: &Change) -> Di
     }
     details.extend(change.note.clone());
     let span = change.span.unwrap_or(report.node.group_name().span);
-    let diagnostic = Diagnostic::new(rule, span, format!("{}: {}", change.subject, details.join("; ")));
+    let tag = if change.severity == Severity::Other {
+        String::new()
+    } else {
+        format!("[{}] ", change.severity.name())
+    };
+    let diagnostic = Diagnostic::new(rule, span, format!("{tag}{}: {}", change.subject, details.join("; ")));
     wording::warning(change).into_iter().fold(diagnostic, Diagnostic::note)
 }

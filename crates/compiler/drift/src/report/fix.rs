@@ -26,7 +26,7 @@ pub(super) struct DriftFix {
 }
 
 impl DriftFix {
-    /// The fix for a difference that some nodes of one deployment share. `nodes` are indexes in `report.nodes`.
+    /// The fix for a difference that some nodes of one kind and platform share. `nodes` are indexes in `report.nodes`.
     /// `None` if the difference has no action.
     ///
     /// A difference with a hazard is always fixed `by-hand`, so that a person reads the risk first.
@@ -120,9 +120,12 @@ fn list_clients(
     Ok(lines.into_iter().map(|line| format!("{line} | grep -F {pattern}")).collect())
 }
 
-/// How to restart nodes of one deployment.
+/// How to restart nodes of one kind and platform.
 fn restart_steps(report: &DriftReport<'_>, nodes: &[usize]) -> Vec<FixStep> {
     let first = nodes.first().and_then(|index| report.nodes.get(*index).zip(report.connections.get(*index)));
+    let mut groups: Vec<String> = nodes.iter().map(|index| report.deployment_name(*index)).collect();
+    groups.dedup();
+    let groups: Vec<&str> = groups.iter().map(String::as_str).collect();
     match first {
         // `apply` restarts no container.
         Some((NodeReport { node, .. }, _)) if report.has_spec() && node.platform().has_containers() => vec![FixStep::Text(
@@ -131,7 +134,7 @@ fn restart_steps(report: &DriftReport<'_>, nodes: &[usize]) -> Vec<FixStep> {
         )],
         Some((NodeReport { node, .. }, connection)) if report.has_spec() && !node.platform().has_plain_files() => vec![
             FixStep::Text("the server must restart; this command shows a plan for the restart, and asks before it starts:".to_owned()),
-            FixStep::Commands(vec![connection.shell.cachewright("apply", &[&node.group_dir()])]),
+            FixStep::Commands(vec![connection.shell.cachewright("apply", &groups)]),
         ],
         Some((NodeReport { node, .. }, _)) if node.deployment.is_memcached() => {
             vec![FixStep::Text("restart the server with these flags. A restart loses its items".to_owned())]

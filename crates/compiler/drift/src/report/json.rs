@@ -10,15 +10,47 @@ use serde::Serialize;
 
 use super::DriftReport;
 use super::fix::DriftFix;
+use crate::DriftTotals;
 
 const FORMAT: &str = "cachewright.drift";
 const VERSION: u32 = 4;
+const ENVIRONMENTS_FORMAT: &str = "cachewright.drift-environments";
+const ENVIRONMENTS_VERSION: u32 = 1;
 
-pub(super) fn render(report: &DriftReport<'_>) -> String {
-    let totals = report.totals();
-    let document = DriftDocument {
+pub(super) fn render(reports: &[DriftReport<'_>]) -> String {
+    match reports {
+        [report] if report.environment.is_none() => json::to_pretty_json(&document(report)),
+        _ => json::to_pretty_json(&EnvironmentsDocument {
+            format: ENVIRONMENTS_FORMAT,
+            version: ENVIRONMENTS_VERSION,
+            environments: reports.iter().map(document).collect(),
+            summary: summary(super::totals(reports)),
+        }),
+    }
+}
+
+fn summary(totals: DriftTotals) -> DriftSummaryJson {
+    DriftSummaryJson {
+        nodes: totals.nodes,
+        unchecked: totals.unchecked_nodes,
+        drifted: totals.drifted_nodes,
+        drift: totals.differences,
+        expected: totals.expected_changes,
+        unreadable: totals.unreadable_items,
+        skipped: totals.skipped_items,
+        accepted: totals.accepted_differences,
+        severities: totals
+            .severities()
+            .map(|(severity, count)| (severity.name().to_owned(), count.into()))
+            .collect(),
+    }
+}
+
+fn document<'a>(report: &DriftReport<'a>) -> DriftDocument<'a> {
+    DriftDocument {
         format: FORMAT,
         version: VERSION,
+        file: report.environment,
         spec: &report.model.name,
         asked_at: report.queried_at,
         nodes: (0..report.nodes.len()).map(|index| node(report, index)).collect(),
@@ -35,18 +67,8 @@ pub(super) fn render(report: &DriftReport<'_>) -> String {
                 })
                 .collect(),
         }),
-        summary: DriftSummaryJson {
-            nodes: totals.nodes,
-            unchecked: totals.unchecked_nodes,
-            drifted: totals.drifted_nodes,
-            drift: totals.differences,
-            expected: totals.expected_changes,
-            unreadable: totals.unreadable_items,
-            skipped: totals.skipped_items,
-            accepted: totals.accepted_differences,
-        },
-    };
-    json::to_pretty_json(&document)
+        summary: summary(report.totals()),
+    }
 }
 
 fn node<'a>(report: &DriftReport<'a>, index: usize) -> DriftNodeJson<'a> {
@@ -81,7 +103,8 @@ fn node<'a>(report: &DriftReport<'a>, index: usize) -> DriftNodeJson<'a> {
 fn difference<'a>(report: &DriftReport<'a>, index: usize, change: &'a Change) -> DriftJson<'a> {
     DriftJson {
         difference: DifferenceJson::new(change, report.sources),
-        drift: change.class.counts_as_drift(report.deny_expected),
+        drift: report.is_drift(change),
+        severity: change.severity.name(),
         fix: DriftFix::new(report, &[index], change).map(|fix| FixJson { kind: fix.kind, text: fix.text() }),
     }
 }
@@ -95,9 +118,19 @@ fn accepted<'a>(report: &DriftReport<'a>, index: usize, change: &'a AcceptedChan
 }
 
 #[derive(Serialize)]
+struct EnvironmentsDocument<'a> {
+    format: &'static str,
+    version: u32,
+    environments: Vec<DriftDocument<'a>>,
+    summary: DriftSummaryJson,
+}
+
+#[derive(Serialize)]
 struct DriftDocument<'a> {
     format: &'static str,
     version: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file: Option<&'a str>,
     spec: &'a str,
     asked_at: u64,
     nodes: Vec<DriftNodeJson<'a>>,
@@ -133,6 +166,7 @@ struct DriftJson<'a> {
     difference: DifferenceJson<'a>,
     /// Whether the difference counts as drift.
     drift: bool,
+    severity: &'static str,
     fix: Option<FixJson>,
 }
 
@@ -172,4 +206,5 @@ struct DriftSummaryJson {
     unreadable: usize,
     skipped: usize,
     accepted: usize,
+    severities: serde_json::Map<String, serde_json::Value>,
 }

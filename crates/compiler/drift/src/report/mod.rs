@@ -1,6 +1,7 @@
 //! Reports of `drift`: how running servers differ from the spec. One file per format.
 
 mod diagnostics;
+mod differences;
 mod fix;
 mod human;
 mod json;
@@ -9,10 +10,11 @@ mod prometheus;
 mod tests;
 mod usage;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use cachewright_change::report::grouping::{SharedChanges, shared_changes};
 use cachewright_change::running::NodeReport;
-use cachewright_change::{Change, ChangeClass, ComparedValue, Subject};
+use cachewright_change::{Change, ChangeClass, ComparedValue, Severity, Subject};
 use cachewright_diagnostic::output::ci::{CiFormat, RepositoryPath};
 use cachewright_diagnostic::output::{HumanOptions, LiveFormat};
 use cachewright_diagnostic::{Diagnostic, Sources};
@@ -25,6 +27,8 @@ use crate::DriftTotals;
 #[derive(Debug, Clone, Copy)]
 pub struct DriftReport<'a> {
     pub model: &'a Model,
+    /// The path of the spec, if the run has several.
+    pub environment: Option<&'a str>,
     pub sources: &'a Sources,
     /// The outcome for each node.
     pub nodes: &'a [NodeReport<'a>],
@@ -38,6 +42,8 @@ pub struct DriftReport<'a> {
     pub steps: &'a ApplySteps,
     /// Whether expected changes count as drift.
     pub deny_expected: bool,
+    /// The least severity that fails the run.
+    pub fail_on: Severity,
     /// When the servers were queried, as a Unix timestamp.
     pub queried_at: u64,
 }
@@ -71,21 +77,28 @@ pub struct AppliedBaseline<'a> {
     pub diagnostics: &'a [Diagnostic],
 }
 
+/// One document for the reports of all specs of a run.
 pub fn emit(
-    report: &DriftReport<'_>,
+    reports: &[DriftReport<'_>],
     format: LiveFormat,
     options: HumanOptions,
     paths: RepositoryPath,
 ) -> String {
-    let render_ci = |format| diagnostics::render(report, format, options.verbose, paths);
+    let render_ci = |format| diagnostics::render(reports, format, options.verbose, paths);
     match format {
-        LiveFormat::Human => human::render(report, options),
-        LiveFormat::Json => json::render(report),
+        LiveFormat::Human => human::render(reports, options),
+        LiveFormat::Json => json::render(reports),
         LiveFormat::Junit => render_ci(CiFormat::Junit),
         LiveFormat::Sarif => render_ci(CiFormat::Sarif),
-        LiveFormat::Github => render_ci(CiFormat::Github) + &human::totals_line(report),
-        LiveFormat::Prometheus => prometheus::render(report),
+        LiveFormat::Github => render_ci(CiFormat::Github) + &human::totals_line(reports),
+        LiveFormat::Prometheus => prometheus::render(reports),
     }
+}
+
+/// The counts of all specs of a run.
+pub fn totals(reports: &[DriftReport<'_>]) -> DriftTotals {
+    let deny_expected = reports.iter().any(|report| report.deny_expected);
+    DriftTotals::new(reports.iter().flat_map(|report| report.nodes), deny_expected)
 }
 
 /// Lists only what could not be checked; empty if everything could.
@@ -119,6 +132,30 @@ impl DriftReport<'_> {
     /// A name that is unique in the report, such as `sessions/cache-a`.
     fn node_name(&self, index: usize) -> String {
         if self.has_spec() { self.nodes[index].node.name() } else { self.node_id(index) }
+    }
+
+    /// Puts the path of the spec before a name, if the run has several.
+    fn qualified(&self, name: &str) -> String {
+        self.environment.map_or_else(|| name.to_owned(), |path| format!("{path}: {name}"))
+    }
+
+    fn is_drift(&self, change: &Change) -> bool {
+        change.class.counts_as_drift(self.deny_expected)
+    }
+
+    /// Each change that `keep` selects, once for all nodes that have it and get the same kind of fix. In the order of
+    /// their first nodes.
+    fn shared_changes(&self, keep: impl Fn(&Change) -> bool) -> Vec<SharedChanges<'_>> {
+        let mut alike: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        for (index, NodeReport { node, .. }) in self.nodes.iter().enumerate() {
+            let set = self.labels.get(index).map(|label| &label.set);
+            alike.entry((node.platform(), node.kind(), set)).or_default().push(index);
+        }
+        let shared =
+            |indexes: Vec<usize>| shared_changes(|index| self.nodes[index].differences(), &indexes, &keep);
+        let mut groups: Vec<_> = alike.into_values().flat_map(shared).collect();
+        groups.sort_by_key(|group| group.node_indexes[0]);
+        groups
     }
 
     fn totals(&self) -> DriftTotals {

@@ -69,7 +69,7 @@ fn setting(name: &str, class: ChangeClass, wanted: &str, live: &str) -> Change {
         span: None,
         old_span: None,
         note: None,
-        allows_anonymous_access: false,
+        severity: Severity::Other,
         access: None,
     }
 }
@@ -118,6 +118,7 @@ impl Fixture {
             ),
             span: span_of("[redis.sessions.users.app]"),
             note: Some("it may also run flushall".to_owned()),
+            severity: Severity::Open,
             ..setting("", ChangeClass::Changed, rules, &format!("{rules} +flushall"))
         };
         let secret = Change {
@@ -196,6 +197,8 @@ impl Fixture {
         let report = DriftReport {
             steps: &super::ApplySteps::default(),
             model,
+            environment: None,
+            fail_on: Severity::Other,
             sources: &self.compiled.sources,
             nodes: &reports,
             connections: &connections,
@@ -205,7 +208,7 @@ impl Fixture {
             deny_expected,
             queried_at: 1_800_000_000,
         };
-        super::emit(&report, format, options, |_| None)
+        super::emit(&[report], format, options, |_| None)
     }
 
     fn with_baseline(mut self) -> Self {

@@ -47,11 +47,10 @@ fn requests() -> Vec<Request> {
             Request::GetStatus(_) | Request::SizeOfStatus(_) => {
                 panic!("only a primary with backups gets this, if it allows it")
             }
-            Request::InfoAll
-            | Request::HelloSubscribers
-            | Request::ClientList
-            | Request::Subscribers
-            | Request::CommandInfo(_) => {
+            Request::CommandInfo(_) => {
+                panic!("only a server with renamed commands gets this, if it allows it")
+            }
+            Request::InfoAll | Request::HelloSubscribers | Request::ClientList | Request::Subscribers => {
                 panic!("only `analyze` and `import` ask {request:?}")
             }
         }

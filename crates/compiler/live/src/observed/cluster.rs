@@ -85,12 +85,15 @@ impl ClusterView {
 
 impl ClusterHealth {
     fn parse(rows: &Rows) -> Option<Self> {
+        // A primary that only this node suspects (`fail?`) still serves its slots.
+        let suspected: u16 = rows.parse("cluster_slots_pfail").unwrap_or(0);
+        let served_slots = rows.parse::<u16>("cluster_slots_ok").map(|slots| slots.saturating_add(suspected));
         Some(ClusterHealth {
             is_ok: rows.text("cluster_state")? == "ok",
             // A counter that is 0 is left out.
             has_asked_for_votes: rows.text("cluster_stats_messages_auth-req_sent").is_some(),
             current_epoch: rows.parse("cluster_current_epoch"),
-            unserved_slots: rows.parse("cluster_slots_ok").and_then(|served| SLOT_COUNT.checked_sub(served)),
+            unserved_slots: served_slots.and_then(|served| SLOT_COUNT.checked_sub(served)),
             has_migration_task: rows.parse::<u64>("cluster_slot_migration_active_tasks") > Some(0),
         })
     }

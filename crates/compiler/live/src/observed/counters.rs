@@ -64,6 +64,7 @@ pub struct SlabClass {
     /// The writes since the server's start, not counting the refused ones.
     pub stored_writes: u64,
     pub refused_writes: u64,
+    pub hits: u64,
 }
 
 impl Counters {
@@ -160,6 +161,7 @@ impl SlabClass {
             free_chunks: number("free_chunks")?,
             pages: number("total_pages")?,
             stored_writes: number("cmd_set").unwrap_or(0),
+            hits: number("get_hits").unwrap_or(0),
             // `stats items` leaves out a class that is empty.
             refused_writes: rows.parse(&format!("items:{class}:outofmemory")).unwrap_or(0),
         })

@@ -82,7 +82,14 @@ impl<'m> Healthy<'m> {
                     nodes: Ok(ClusterNodes { all, own_index: index }),
                     health: Ok(ClusterHealth { is_ok: true, ..ClusterHealth::default() }),
                 });
-                let state = ServerState { identity, observed, config, settings_error: None, certificate };
+                let state = ServerState {
+                    identity,
+                    observed,
+                    config,
+                    settings_error: None,
+                    certificate,
+                    unrenamed_commands: None,
+                };
                 NodeState::Server(Box::new(state))
             }
             NodeKind::Sentinel => {
@@ -121,6 +128,7 @@ impl<'m> Healthy<'m> {
             replicas: replicas.collect(),
             history: vec![self.node(primary).name()],
             offset: None,
+            takeover_offset: None,
             is_running_failover: (self.deployment.target.versions.last >= FAILOVER_SINCE).then_some(false),
         }
     }

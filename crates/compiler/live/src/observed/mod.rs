@@ -27,7 +27,7 @@ pub use self::health::{PlacedServer, Placement, SetProblem};
 pub use self::healthy::healthy_states;
 pub use self::jobs::{Count, DataJobs};
 pub use self::primary::{Contender, choose_primary, choose_seed};
-pub use self::replication::{ListedReplica, Replication, Upstream};
+pub use self::replication::{ListedReplica, MAX_SILENCE_SECONDS, Replication, Upstream};
 pub use self::sentinel::{Instance, Monitored, MonitoredPeers};
 pub use self::set::{Link, ObservedSet, Role, SetMember};
 use crate::RequestError;
@@ -53,6 +53,8 @@ pub struct Observed {
     pub replication: Option<Replication>,
     pub counters: Counters,
     pub is_cluster_enabled: bool,
+    /// The addresses in `bind`, which `INFO` shows since 7.2. A sentinel shows them nowhere else.
+    pub bound_addresses: Option<Vec<String>>,
     /// The names that its modules give themselves, except for those that are part of the binary.
     pub modules: Vec<String>,
     /// What the node reports about its cluster. `None` if that was not requested.
@@ -95,6 +97,7 @@ impl Observed {
             replication: Replication::from_rows(rows),
             counters: Counters::from_rows(rows),
             is_cluster_enabled: rows.is_set("cluster_enabled"),
+            bound_addresses: bound_addresses(rows),
             modules: rows
                 .0
                 .keys()
@@ -190,6 +193,13 @@ impl Observed {
     pub fn monitor(&self, master_name: &str) -> Option<&Monitored> {
         self.monitored.as_ref()?.as_ref().ok()?.get(master_name)
     }
+}
+
+/// Reads a line such as `listener0:name=tcp,bind=*,bind=-::*,port=6379`. The listeners for TCP and TLS share their addresses.
+fn bound_addresses(rows: &Rows) -> Option<Vec<String>> {
+    let mut listeners = (0..3).filter_map(|number| rows.text(&format!("listener{number}")));
+    let listener = listeners.find(|line| line.starts_with("name=tcp,") || line.starts_with("name=tls,"))?;
+    Some(listener.split(',').filter_map(|field| field.strip_prefix("bind=")).map(str::to_owned).collect())
 }
 
 /// The names and values of a reply, before they are parsed.

@@ -6,6 +6,8 @@ use super::Rows;
 
 /// Replicas acknowledge their offset every second (`replicationCron` in replication.c).
 const MAX_LAG_SECONDS: u64 = 2;
+/// Load does not explain a longer silence between a primary and its replica.
+pub const MAX_SILENCE_SECONDS: u64 = 5;
 
 /// A server's own view of replication. [`ObservedSet`](super::ObservedSet) combines the views of both sides.
 #[derive(Debug, Clone)]
@@ -17,6 +19,8 @@ pub struct Replication {
     pub history: Vec<String>,
     /// The bytes of the replication stream that it has written or applied.
     pub offset: Option<u64>,
+    /// The offset up to which it has the writes of its previous replication ID.
+    pub takeover_offset: Option<u64>,
     /// Whether a `FAILOVER` is under way. `None` before 6.2, which lacks the command.
     pub is_running_failover: Option<bool>,
 }
@@ -69,12 +73,30 @@ impl Replication {
             replicas: lines.filter_map(ListedReplica::parse).collect(),
             history: history.map(str::to_owned).collect(),
             offset: rows.parse("master_repl_offset"),
+            // `second_repl_offset` is the first byte after the previous history, or -1.
+            takeover_offset: rows.parse::<u64>("second_repl_offset").and_then(|next| next.checked_sub(1)),
             is_running_failover: rows.text("master_failover_state").map(|state| state != "no-failover"),
         })
     }
 
     pub fn is_primary(&self) -> bool {
         self.upstream.is_none()
+    }
+
+    /// Whether this server has every write of `other`: it was promoted from there, and `other` has written nothing since.
+    /// Also if `other` was promoted from here, and has written nothing since.
+    pub(super) fn includes(&self, other: &Replication) -> bool {
+        let is_promoted_from = |new: &Replication, old: &Replication| {
+            new.history.get(1).is_some_and(|id| old.history.first() == Some(id))
+        };
+        let takeover_offset = if is_promoted_from(self, other) {
+            self.takeover_offset
+        } else if is_promoted_from(other, self) {
+            other.takeover_offset
+        } else {
+            None
+        };
+        other.offset.zip(takeover_offset).is_some_and(|(offset, takeover)| offset <= takeover)
     }
 }
 

@@ -13,7 +13,7 @@ use crate::RequestError;
 const MAX_HELLO_AGE_MILLISECONDS: u64 = 4000;
 
 /// A primary that a sentinel monitors.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Monitored {
     pub primary: Instance,
     pub quorum: Option<usize>,

@@ -11,7 +11,10 @@ use cachewright_model::peers::{Address, Endpoint, Resolver};
 use cachewright_model::{AnyNode, Deployment, Model, Topology};
 
 use super::primary::{Contender, choose_primary, choose_seed};
-use super::{ClusterNode, ClusterNodes, Instance, ListedReplica, Monitored, Observed, Upstream};
+use super::{
+    ClusterNode, ClusterNodes, Instance, ListedReplica, MAX_SILENCE_SECONDS, Monitored, Observed,
+    Replication, Upstream,
+};
 
 /// The servers of a deployment, with what they and their sentinels report.
 #[derive(Debug, Clone)]
@@ -19,8 +22,15 @@ pub struct ObservedSet<'a> {
     members: Vec<SetMember<'a>>,
     /// Resolves a reported address to an index in `members`.
     resolver: Resolver,
-    /// The member that each sentinel names as the primary.
-    votes: Vec<String>,
+    votes: Vec<Vote>,
+}
+
+/// The member that one sentinel names as the primary.
+#[derive(Debug, Clone)]
+struct Vote {
+    member: String,
+    /// See [`Monitored::epoch`].
+    epoch: Option<u64>,
 }
 
 #[derive(Debug, Clone)]
@@ -59,8 +69,7 @@ struct MonitoredSet<'a> {
     master_name: &'a str,
     /// The names of the primaries and replicas.
     members: BTreeSet<String>,
-    /// The member that each sentinel names as the primary.
-    votes: Vec<String>,
+    votes: Vec<Vote>,
 }
 
 impl MonitoredSet<'_> {
@@ -98,10 +107,7 @@ impl<'a> ObservedSet<'a> {
                 if let Some(monitored) =
                     observed(&sentinel).and_then(|state| state.monitor(&monitor.master_name))
                 {
-                    set.add_vote(
-                        &Endpoint::from_node(model.host(sentinel.host()), &sentinel),
-                        &monitored.primary,
-                    );
+                    set.add_vote(&Endpoint::from_node(model.host(sentinel.host()), &sentinel), monitored);
                 }
             }
         }
@@ -143,13 +149,14 @@ impl<'a> ObservedSet<'a> {
         let name_of = |instance| Some(self.known_as(&sentinel.endpoint, instance)?.name.clone());
         let primary = name_of(&monitored.primary);
         let members = monitored.replicas().filter_map(name_of).chain(primary.clone()).collect();
-        MonitoredSet { master_name, members, votes: Vec::from_iter(primary) }
+        let vote = primary.map(|member| Vote { member, epoch: monitored.epoch });
+        MonitoredSet { master_name, members, votes: Vec::from_iter(vote) }
     }
 
-    /// Records that `sentinel` names this server as the primary.
-    pub fn add_vote(&mut self, sentinel: &Endpoint, primary: &Instance) {
-        let named = self.known_as(sentinel, primary).map(|member| member.name.clone());
-        self.votes.extend(named);
+    /// Records which server `sentinel` names as the primary.
+    pub fn add_vote(&mut self, sentinel: &Endpoint, monitored: &Monitored) {
+        let named = self.known_as(sentinel, &monitored.primary).map(|member| member.name.clone());
+        self.votes.extend(named.map(|member| Vote { member, epoch: monitored.epoch }));
     }
 
     pub fn members(&self) -> &[SetMember<'a>] {
@@ -221,16 +228,72 @@ impl<'a> ObservedSet<'a> {
         self.at(&primary.endpoint, &entry.address()).filter(|member| member.name != primary.name)
     }
 
-    /// The primary of a set that should have one. It may be a member that did not answer.
+    /// The primary of a set that should have one. It may be a member that did not answer. If the set
+    /// [is disputed](Self::is_disputed), this is only a guess, and no advice may rest on it.
     pub fn primary(&self) -> Option<&SetMember<'a>> {
+        if let Some(winner) = self.winner_of_split() {
+            return Some(winner);
+        }
         let contenders = self.members.iter().map(|member| Contender {
             name: &member.name,
             role: self.role(&member.name),
             has_keys: member.observed.is_some_and(Observed::has_keys),
-            votes: self.votes.iter().filter(|vote| **vote == member.name).count(),
+            votes: self.votes.iter().filter(|vote| vote.member == member.name).count(),
             is_initial_primary: member.is_initial_primary,
         });
         self.member(choose_primary(&contenders.collect::<Vec<_>>())?)
+    }
+
+    /// Whether several primaries have keys, and nothing shows which of them the others can follow.
+    pub fn is_disputed(&self) -> bool {
+        self.rivals().len() > 1 && self.winner_of_split().is_none()
+    }
+
+    /// The primaries that have keys.
+    fn rivals(&self) -> Vec<&SetMember<'a>> {
+        self.acting_primaries().filter(|member| member.observed.is_some_and(Observed::has_keys)).collect()
+    }
+
+    /// Of several primaries with keys, the one that the sentinels with the highest epoch name: their configuration
+    /// replaces all others. Without such sentinels, the one that has all writes of its rivals.
+    fn winner_of_split(&self) -> Option<&SetMember<'a>> {
+        let rivals = self.rivals();
+        if rivals.len() < 2 {
+            return None;
+        }
+        let newest = self.votes.iter().map(|vote| vote.epoch).max();
+        let named: BTreeSet<&str> = self
+            .votes
+            .iter()
+            .filter(|vote| Some(vote.epoch) == newest)
+            .map(|vote| vote.member.as_str())
+            .collect();
+        if named.len() == 1 {
+            return rivals.into_iter().find(|rival| named.contains(rival.name.as_str()));
+        }
+        let has_all_writes = |member: &&SetMember<'a>| {
+            rivals.iter().filter(|other| other.name != member.name).all(|other| {
+                member.replication().zip(other.replication()).is_some_and(|(own, other)| own.includes(other))
+            })
+        };
+        // If neither has written since a promotion, the promoted server is the one that an operator has chosen.
+        let is_deposed = |member: &SetMember<'a>| {
+            let mut previous_ids = rivals.iter().filter_map(|other| other.replication()?.history.get(1));
+            previous_ids.any(|id| member.replication_id() == Some(id))
+        };
+        rivals.iter().copied().filter(has_all_writes).min_by_key(|member| is_deposed(member))
+    }
+
+    /// For how many seconds a replica with an open link has not been heard, or has heard nothing, if that is too long.
+    /// After a network failure, both sides keep the link until `repl-timeout`. A primary sends a ping every `ping_period`.
+    pub fn silence(&self, name: &str, ping_period: u64) -> Option<u64> {
+        let replica = self.member(name)?.observed?;
+        replica.upstream().filter(|upstream| upstream.is_up)?;
+        let unheard = self.listing(name).filter(|entry| entry.is_online).and_then(|entry| entry.lag_seconds);
+        let idle = replica.counters.integer("master_last_io_seconds_ago");
+        unheard
+            .filter(|seconds| *seconds > MAX_SILENCE_SECONDS)
+            .or(idle.filter(|seconds| *seconds > ping_period + MAX_SILENCE_SECONDS))
     }
 
     /// The members that act as a primary.
@@ -324,8 +387,12 @@ impl SetMember<'_> {
         Some(self.observed?.cluster_nodes()?.myself())
     }
 
+    fn replication(&self) -> Option<&Replication> {
+        self.observed?.replication.as_ref()
+    }
+
     fn replication_id(&self) -> Option<&String> {
-        self.observed?.replication.as_ref()?.history.first()
+        self.replication()?.history.first()
     }
 }
 

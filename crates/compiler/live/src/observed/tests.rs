@@ -113,7 +113,8 @@ fn sentinels_outweigh_keys_and_keys_outweigh_replicas() {
     let states = [Some(observed(PRIMARY)), Some(observed(WITH_KEYS)), Some(replica_of("a", "up"))];
     let mut set = set(&states);
     assert_eq!(set.primary().unwrap().name, "b");
-    let vote = Instance { host: "a".to_owned(), port: 1, ..Instance::default() };
+    let primary = Instance { host: "a".to_owned(), port: 1, ..Instance::default() };
+    let vote = Monitored { primary, ..Monitored::default() };
     set.add_vote(&Endpoint::at(NodeKind::Sentinel, "s", vec![2]), &vote);
     assert_eq!(set.primary().unwrap().name, "a");
 }

@@ -1,6 +1,7 @@
 //! Questions about servers and deployments. Each has one answer here, which rules, plans and reports share.
 
 pub mod access;
+pub mod audit;
 pub mod failover;
 pub mod links;
 pub mod placement;

@@ -5,10 +5,8 @@ use std::collections::BTreeSet;
 use cachewright_diagnostic::output::messages::list_nodes;
 use cachewright_diagnostic::quoted_list;
 use cachewright_live::NodeState;
-use cachewright_model::ServerConfig;
-use cachewright_model::access::{Entrances, is_harmless};
+use cachewright_model::access::{Audience, open_users};
 use cachewright_model::users::{DEFAULT_USER, User, UsersOrigin};
-use cachewright_servers::names::{PORT, TLS_AUTH_CLIENTS};
 
 use crate::{MeasuredNode, MeasuredSet};
 
@@ -72,10 +70,7 @@ fn node_entry(node: &MeasuredNode<'_>) -> (Entry, String) {
         }
         return (Entry::Anyone, "anyone who can connect gets in without a password".to_owned());
     }
-    // A user without a password does not count if its commands are harmless.
-    let is_open = |account: &User| account.is_open() && !is_harmless(account.permissions());
-    let mut open: Vec<&str> =
-        config.users.iter().filter(|(_, account)| account.is_ok_and(is_open)).map(|(name, _)| name).collect();
+    let mut open = open_users(config);
     if config.users.origin == UsersOrigin::NoAcl || config.users.incomplete_reason().is_some() {
         // The users are unknown. But if we got in without a login, so can anyone else.
         let requires_login = match &node.last_reading.state {
@@ -94,17 +89,6 @@ fn node_entry(node: &MeasuredNode<'_>) -> (Entry, String) {
     }
     (
         Entry::Anyone,
-        format!("{} can log in without a password as {}", who_can_connect(config), quoted_list(&open)),
+        format!("{} can log in without a password as {}", Audience::new(config), quoted_list(&open)),
     )
-}
-
-/// Which clients get as far as the login, given `bind`, protected mode and TLS.
-fn who_can_connect(config: &ServerConfig) -> &'static str {
-    if Entrances::new(config).is_some_and(|entrances| !entrances.admits_other_hosts()) {
-        "anyone on the server's host"
-    } else if config.number(PORT) == Some(0) && config.has_flag(TLS_AUTH_CLIENTS, "yes") {
-        "anyone with a client certificate"
-    } else {
-        "anyone who can connect"
-    }
 }

@@ -78,6 +78,11 @@ impl<'a> MeasuredShard<'_, 'a> {
         if !node.is_down() || self.set.is_reached_by_peers(node) {
             return Err(Doubt::Unseen(format!("{name} could not be checked")));
         }
+        if node.is_out_of_reach() {
+            let help =
+                format!("find out whether {name} is down, or only cut off from this side of the network");
+            return Err(Self::unavailable(index, format!("{name} cannot be reached"), help));
+        }
         let help = match node.spec_node {
             Some(_) => format!("start {name}"),
             None => format!("start {name}; if it is gone for good, see `cachewright explain peer-down`"),

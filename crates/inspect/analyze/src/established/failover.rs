@@ -7,7 +7,7 @@ use std::time::Duration;
 use cachewright_diagnostic::{Diagnostic, Help, declare_rule};
 use cachewright_live::Instance;
 use cachewright_model::failover::{
-    Doubt, Failover, Obstacle, ObstacleKind, ObstacleRule, all, would_fail_over,
+    Condition, Doubt, Failover, Obstacle, ObstacleKind, ObstacleRule, all, would_fail_over,
 };
 use cachewright_model::spec::Survives;
 use cachewright_model::{NodeKind, Topology};
@@ -54,11 +54,18 @@ pub(super) fn answers(set: &MeasuredSet<'_>) -> Vec<PrimaryFailover> {
     primaries.map(|primary| answer(set, primary, &hosts)).collect()
 }
 
-/// Whether `primary` would be replaced. Takes the result of `would_fail_over`, adds the obstacles that it does not look
-/// for, and turns the result into a verdict and findings.
-fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>, hosts: &Hosts) -> PrimaryFailover {
-    let shard = MeasuredShard { set, primary, lost: BTreeSet::new() };
-    let mut failover = would_fail_over(&shard, set.index_of(primary));
+/// Whether each primary that was read would be replaced if only its process failed.
+pub(crate) fn conditions(set: &MeasuredSet<'_>) -> Vec<Condition> {
+    let primaries = set.primaries().into_iter().filter(|primary| primary.is_primary());
+    primaries
+        .map(|primary| simulate(&MeasuredShard { set, primary, lost: BTreeSet::new() }).answer())
+        .collect()
+}
+
+/// The result of `would_fail_over`, with the obstacles that it does not look for.
+fn simulate(shard: &MeasuredShard<'_, '_>) -> Failover {
+    let MeasuredShard { set, primary, .. } = *shard;
+    let mut failover = would_fail_over(shard, set.index_of(primary));
     // A replica of another set counts its offset in another history, so it can seem to have the most recent data.
     if let Some(foreign) =
         set.sentinel_views.iter().find_map(|view| set.foreign_replica(view.sentinel, view.monitored))
@@ -78,6 +85,13 @@ fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>, hosts: &Host
         failover.election = Ok(());
         failover.takeover = Err(doubt);
     }
+    failover
+}
+
+/// Whether `primary` would be replaced, also if its whole host fails, as a verdict and findings.
+fn answer<'a>(set: &MeasuredSet<'a>, primary: &'a MeasuredNode<'a>, hosts: &Hosts) -> PrimaryFailover {
+    let shard = MeasuredShard { set, primary, lost: BTreeSet::new() };
+    let mut failover = simulate(&shard);
     // A set on a single host is not meant to survive its loss, so there the answer only says so.
     let lost = hosts.beside(set.index_of(primary));
     let is_on_one_host = set.nodes.iter().all(|node| lost.contains(&set.index_of(node)));

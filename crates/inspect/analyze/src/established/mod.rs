@@ -23,7 +23,7 @@ use cachewright_model::failover::{Condition, Doubt};
 pub(crate) use self::access::Access;
 use self::access::Entry;
 pub(crate) use self::addresses::{clients_find, hands_out_loopback, shared_id};
-pub(crate) use self::failover::PrimaryFailover;
+pub(crate) use self::failover::{PrimaryFailover, conditions as failover_conditions};
 pub(crate) use self::logins::has_writers;
 pub(crate) use self::restart::Durability;
 use self::restart::Kept;

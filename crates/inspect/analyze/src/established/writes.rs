@@ -1,7 +1,7 @@
 //! Does a set take writes? The reasons against it are the findings of the rules about availability.
 
 use cachewright_diagnostic::Diagnostic;
-use cachewright_live::{Address, ServerState};
+use cachewright_live::{Address, ListedReplica, ServerState};
 use cachewright_model::failover::{Condition, whichever};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::CLUSTER_SLOT_STATS_ENABLED;
@@ -9,6 +9,7 @@ use cachewright_servers::names::CLUSTER_SLOT_STATS_ENABLED;
 use super::logins::locked_out_writer;
 use super::{Answer, Verdict, clients_find, hands_out_loopback};
 use crate::rules::{WriteEffect, effect_on_writes};
+use crate::set::SentinelView;
 use crate::{MeasuredNode, MeasuredSet};
 
 /// The worst answer that any finding or check gives. `findings` has one list for each node of the set.
@@ -21,6 +22,10 @@ pub(super) fn answer(set: &MeasuredSet<'_>, findings: &[Vec<Diagnostic>]) -> Ver
         let is_primary = is_independent || primaries.iter().any(|primary| primary.name == node.name);
         for finding in findings {
             let answer = match effect_on_writes(finding.rule) {
+                // What we cannot reach may serve other clients.
+                Some(WriteEffect::StopsSet) if set.nodes.iter().any(MeasuredNode::is_out_of_reach) => {
+                    Answer::Unknown
+                }
                 Some(WriteEffect::StopsSet) => Answer::No,
                 Some(WriteEffect::StopsServer) if is_primary => Answer::No,
                 Some(WriteEffect::MayFail) => Answer::Unknown,
@@ -32,6 +37,13 @@ pub(super) fn answer(set: &MeasuredSet<'_>, findings: &[Vec<Diagnostic>]) -> Ver
     for primary in &primaries {
         // No rule reports these, but they keep the answer from being a yes.
         verdicts.extend(reason_for_unknown(primary).map(|reason| Verdict::new(Answer::Unknown, reason)));
+        if may_be_replaced(set, primary) {
+            let reason = format!(
+                "{} is cut off from its replicas and most sentinels, so it may have been replaced, and its writes may be lost",
+                primary.full_name()
+            );
+            verdicts.push(Verdict::new(Answer::Unknown, reason));
+        }
         if primary.is_replica() {
             verdicts.push(Verdict::new(
                 Answer::No,
@@ -51,6 +63,16 @@ pub(super) fn answer(set: &MeasuredSet<'_>, findings: &[Vec<Diagnostic>]) -> Ver
     verdicts.push(Verdict::from_condition(&sentinels_name_a_primary(set), String::new()));
     // `max_by_key` returns the last maximum, so `rev` selects the first.
     verdicts.into_iter().rev().max_by_key(|verdict| verdict.answer).unwrap_or(Verdict::new(Answer::Yes, ""))
+}
+
+/// Whether the servers and sentinels that we cannot reach are enough for a failover of which `primary` would not learn.
+fn may_be_replaced(set: &MeasuredSet<'_>, primary: &MeasuredNode<'_>) -> bool {
+    let is_outvoted = |view: &SentinelView<'_>| !view.monitored.has_quorum();
+    let is_monitored = primary.deployment().is_some_and(|deployment| deployment.is_monitored());
+    (is_monitored || !set.sentinel_views.is_empty())
+        && set.sentinel_views.iter().all(is_outvoted)
+        && set.nodes.iter().any(MeasuredNode::is_out_of_reach)
+        && !primary.online_replicas().any(ListedReplica::is_current)
 }
 
 /// Why it is uncertain that a primary takes writes, even without a finding.

@@ -32,6 +32,14 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
     }
 
     let primary = format!("{}:{}", upstream.host, upstream.port);
+    if set.nodes.iter().any(MeasuredNode::is_out_of_reach) {
+        let title = format!(
+            "the primary {primary} cannot be reached from here or from its replicas, and none has taken over"
+        );
+        let help = "the primary may only be cut off, and still take the writes of other clients. Find that out before you \
+                    promote a replica, or both take writes; see `cachewright explain no-primary`";
+        return Some(node.diagnostic(RULE, title).help(help));
+    }
     let title = format!("the primary {primary} is gone, and no replica has taken over: all writes fail");
     let help = match node.spec_node {
         _ if set.sentinel_views.iter().any(|view| view.sentinel.is_tilted()) => {

@@ -16,6 +16,9 @@ fn check_with_peers(node: &MeasuredNode<'_>, set: &MeasuredSet<'_>) -> Option<Di
         format!("{primaries} nodes act as the primary: the writes to all but one of them will be lost");
     // A node that was not selected may have the better claim.
     let help = match set.observed.primary() {
+        _ if set.observed.is_disputed() => {
+            "each may have writes that the others lack: find out which one your clients write to, and back up the others".to_owned()
+        }
         Some(primary) if set.is_complete() => {
             format!("treat {} as the real primary: compare its data with that of the other primaries, and back those up", primary.name)
         }

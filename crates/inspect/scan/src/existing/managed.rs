@@ -3,6 +3,7 @@
 use cachewright_compile::{CheckedServer, Compiled};
 use cachewright_diagnostic::{ArgLayout, Diagnostics, Fact, Notation};
 use cachewright_lint::{Gap, apply_lints, gaps};
+use cachewright_model::audit::Audit;
 use cachewright_model::spec::Date;
 use cachewright_model::{ExistingCache, Knowledge, Model, Property, Unknown, UnknownScope, lower_cache};
 use cachewright_platforms::backend;
@@ -58,6 +59,7 @@ fn checked_server(cache: &ExistingCache, model: &Model) -> CheckedServer {
             .flat_map(|deployment| gaps(model.knowledge, deployment, false))
             .collect(),
         is_fork: false,
+        audit: model.deployments.first().map_or_default(Audit::of_managed),
         unknowns: cache.unknowns.iter().filter(|unknown| !unknown.reason.is_empty()).cloned().collect(),
     };
     // As for any server, a password from a variable counts as set.

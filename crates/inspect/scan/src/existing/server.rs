@@ -7,6 +7,7 @@ use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Fact, Level, Location, Owner, Sources, Span, Spanned, Tag,
 };
 use cachewright_lint::{Gap, check_servers, drop_consequences, gaps};
+use cachewright_model::audit::Audit;
 use cachewright_model::{
     Fleet, Host, Knowledge, Module, Monitor, ServerConfig, ServerSet, Unknown, UnknownScope,
 };
@@ -52,12 +53,21 @@ impl ServerResult {
 
     /// The entry for the server in the summary of what was checked.
     pub(super) fn row(&self, server: &ExistingServer) -> CheckedServer {
+        let is_release_assumed = matches!(self.choice.certainty, Certainty::Assumed | Certainty::Unknown);
+        // Only the checked server has the doubts about its settings.
+        let checked = self.checked.as_ref().and_then(|(set, _)| set.nodes.first());
+        let audit = checked.map_or_default(|node| {
+            let mut config = self.config.clone();
+            config.doubts.clone_from(&node.config.doubts);
+            Audit::new(&config, (!is_release_assumed).then_some(self.choice.release))
+        });
         CheckedServer {
+            audit,
             name: server.declaration.as_ref().map(|name| name.to_string_lossy().into_owned()),
             copies: 1,
             release: self.choice.release,
             is_fork: server.is_fork(),
-            is_release_assumed: matches!(self.choice.certainty, Certainty::Assumed | Certainty::Unknown),
+            is_release_assumed,
             unknowns: self.unknowns.clone(),
             gaps: self.gaps.clone(),
         }

@@ -94,9 +94,9 @@ impl Probe<'_> {
         }
         let error = match first_error {
             // The port may only be closed to this machine, so the server may well be healthy.
-            Some(cachewright_live::Error::NoConnection(reason))
-                if host.is_some_and(Host::refuses_tunnels) =>
-            {
+            Some(
+                cachewright_live::Error::NoConnection(reason) | cachewright_live::Error::OutOfReach(reason),
+            ) if host.is_some_and(Host::refuses_tunnels) => {
                 cachewright_live::Error::ForwardingRefused { direct: Some(reason) }
             }
             Some(error) => error,

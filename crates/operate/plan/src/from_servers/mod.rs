@@ -553,11 +553,7 @@ impl<'m> ObservedNode<'m> {
             run_id: observed.run_id.clone(),
             history: replication.map_or_default(|replication| replication.history.clone()),
             offset: replication.and_then(|replication| replication.offset),
-            // `second_repl_offset` is the first byte after the previous history.
-            takeover_offset: observed
-                .counters
-                .integer("second_repl_offset")
-                .and_then(|next| next.checked_sub(1)),
+            takeover_offset: replication.and_then(|replication| replication.takeover_offset),
             full_syncs: count("sync_full"),
             buffer_overflows: count("client_output_buffer_limit_disconnections"),
             unsaved_changes: observed.counters.integer("rdb_changes_since_last_save"),

@@ -118,6 +118,22 @@ pub(crate) fn possible_hazard(
     possible.map(RiskyChange::hazard).reduce(Hazard::and)
 }
 
+/// What a change from the old value to the new one does, if it has this risk: its warning, without what to check.
+pub(crate) fn effect_of_edit(
+    kind: NodeKind,
+    key: &SettingKey,
+    [old, new]: [&ConfigValue; 2],
+    risk: Risk,
+) -> Option<&'static str> {
+    let mut entries = applying(Table::find(kind, key, new)?.risky, key, old, new);
+    entries.find(|entry| entry.risks.contains(&risk))?.warning.split(';').next()
+}
+
+/// Whether no value of this setting of a Redis or Valkey server can do harm.
+pub fn is_harmless(key: &SettingKey) -> bool {
+    SERVER.harmless().any(|name| name == key.name())
+}
+
 /// How a change from the old value to the new one makes a later failure worse.
 pub(crate) fn later_hazard(
     kind: NodeKind,

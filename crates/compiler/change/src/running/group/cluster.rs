@@ -7,14 +7,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_live::{ClusterNode, ObservedSet, RequestError, Role, ServerState};
+use cachewright_live::{ClusterNode, ObservedSet, RequestError, ServerState};
 use cachewright_model::placement::{RunningNode, ShardSlots, shard_primaries, wanted_slots};
 use cachewright_model::{Deployment, Node, NodeId, SLOT_COUNT, Shard, Slots, Topology};
 use cachewright_servers::names::{CLUSTER_ALLOW_REPLICA_MIGRATION, CLUSTER_ENABLED};
 
 use super::roles::{ObservedServer, broken_link_advice, explain_link};
 use crate::running::NodeReport;
-use crate::{Action, Change, ChangeClass, ComparedValue, State, Subject};
+use crate::{Action, Change, ChangeClass, ComparedValue, Severity, State, Subject};
 
 /// A node that answered, and its view of the cluster.
 struct ObservedMember<'s> {
@@ -279,7 +279,10 @@ impl<'s> ClusterComparison<'s> {
         let wanted = format!("shard {}", shard.id.0);
         let Some(id) = owner else {
             let action = self.apply_action("assigns the slots if the cluster has no keys yet");
-            return self.changed(subject, &wanted, State::NotServed.into()).action(action);
+            return self
+                .changed(subject, &wanted, State::NotServed.into())
+                .severity(Severity::WritesFail)
+                .action(action);
         };
         let live = match primaries.iter().position(|primary| primary.as_deref() == Some(id)) {
             Some(index) => State::Shard(self.shards[index].id.0).into(),
@@ -362,7 +365,7 @@ impl<'s> ClusterComparison<'s> {
                 .note("the node was reset or replaced")
                 .action(self.apply_action("makes the cluster forget the node"))
         } else {
-            difference.note(
+            difference.severity(Severity::WritesFail).note(
                 "the node was reset or replaced, but the cluster still assigns slots to its old ID, so no server \
                  serves them. `plan` shows how to give them an owner",
             )
@@ -386,20 +389,26 @@ impl<'s> ClusterComparison<'s> {
         candidates
     }
 
-    /// Reports a replica whose link to its primary is down although the primary is reachable.
+    /// Reports a replica that does not get the writes of its primary.
     fn check_replication_link(
         &self,
         member: &ObservedMember<'s>,
         joined: &[&ObservedMember<'s>],
     ) -> Option<(usize, Change)> {
-        let role = self.set.role(&member.server.node.id.0).filter(Role::is_disconnected)?;
         let id = member.myself.primary_id.as_deref()?;
-        let primary = joined.iter().find(|other| other.myself.id == id)?;
+        let primary = joined.iter().find(|other| other.myself.id == id).map(|primary| &primary.server);
+        // That the primary is down is reported already, and explains the link.
+        let has_failed = |report: &NodeReport<'_>| {
+            std::ptr::eq(report.node.deployment, self.deployment) && report.outcome.is_err()
+        };
+        if primary.is_none() && (self.unchecked_nodes.is_empty() || self.reports.iter().any(has_failed)) {
+            return None;
+        }
         let name = self.node_name(id);
         let difference =
             self.changed(Subject::Role, &format!("replica of {name}"), State::LinkDown(name.clone()).into());
-        let advice = broken_link_advice(self.deployment, &member.server, &primary.server, self.reports);
-        let difference = explain_link(difference, &role, name, &member.server, advice);
+        let advice = || broken_link_advice(self.deployment, &member.server, primary, self.reports);
+        let difference = explain_link(difference, self.set, name, &member.server, advice)?;
         Some((member.server.report_index, difference))
     }
 
@@ -433,6 +442,7 @@ impl<'s> ClusterComparison<'s> {
                 Some((
                     index,
                     self.changed(Subject::Cluster, "ok", State::ClusterDown.into())
+                        .severity(Severity::WritesFail)
                         .action(Action::Manual(action)),
                 ))
             }
@@ -499,6 +509,7 @@ pub(crate) fn check_stray_node(
         live.into(),
     )
     .with_span(Some(deployment.name.span))
+    .severity(Severity::WritesFail)
     .note(note)
     .action(Action::Manual(
         "add the server's whole cluster to the spec, or turn off `cluster-enabled`".to_owned(),

@@ -5,7 +5,7 @@
 //! `address` or `replica cache-b`. [`monitor_commands`] builds the commands that make a sentinel monitor a
 //! deployment.
 
-use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, SetMember};
+use cachewright_live::{Instance, Monitored, MonitoredPeers, NodeState, ObservedSet, Role, SetMember};
 use cachewright_model::peers::Endpoint;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, ConfigValue, Deployment, Model, Monitor, Node, Server, Setting, User};
@@ -21,7 +21,7 @@ use super::roles::{may_break_login_of, monitored_address};
 use super::states::StateIndex;
 use crate::running::{NodeReport, serving};
 use crate::state::DownFlags;
-use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, State, Subject};
+use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Severity, State, Subject};
 
 /// Adds the differences for each deployment that a sentinel should monitor.
 pub(crate) fn compare(model: &Model, states: &[(AnyNode<'_>, NodeState)], reports: &mut [NodeReport<'_>]) {
@@ -183,7 +183,9 @@ impl<'s> MonitorComparison<'s> {
             PrimaryMatch::NotInSpec => {
                 let change =
                     self.address_change(self.initial_primary, instance).action(self.monitor_again_action());
-                return Some(change.note("the spec has no server at this address"));
+                return Some(
+                    change.severity(Severity::WritesFail).note("the spec has no server at this address"),
+                );
             }
         };
 
@@ -194,10 +196,17 @@ impl<'s> MonitorComparison<'s> {
             && self.has_answered(actual)
             && self.has_answered(monitored)
             && !instance.is_failing_over
+            && !self.servers.is_disputed()
         {
             let note = format!("{} is the primary, but this sentinel monitors another server", actual.id);
+            // A second primary takes the writes, but loses them when it becomes a replica.
+            let is_replica = self.servers.role(&monitored.id.0) != Some(Role::Primary);
+            let severity = if is_replica { Severity::WritesFail } else { Severity::DataAtRisk };
             return Some(
-                self.address_change(actual, instance).action(self.monitor_again_action()).note(note),
+                self.address_change(actual, instance)
+                    .severity(severity)
+                    .action(self.monitor_again_action())
+                    .note(note),
             );
         }
         if monitored.id == self.initial_primary.id {
@@ -385,8 +394,11 @@ impl<'s> MonitorComparison<'s> {
             return Some(Change::unreadable(self.subject("failover"), format!("SENTINEL CKQUORUM: {error}")));
         }
         let is_as_declared = monitored.quorum == usize::try_from(self.monitor.quorum.value).ok();
-        is_as_declared
-            .then(|| self.changed("failover", "possible", State::FailoverImpossible).note(error.to_string()))
+        is_as_declared.then(|| {
+            self.changed("failover", "possible", State::FailoverImpossible)
+                .severity(Severity::NoFailover)
+                .note(error.to_string())
+        })
     }
 }
 

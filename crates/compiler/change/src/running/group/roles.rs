@@ -3,15 +3,15 @@
 //! The spec only names the initial primary. After a failover another server is the primary, which is an
 //! expected change, unless the rendered files have the roles.
 
-use cachewright_live::{Link, ObservedSet, Role, ServerState, SetProblem};
+use cachewright_live::{Link, MAX_SILENCE_SECONDS, ObservedSet, Role, ServerState, SetProblem};
 use cachewright_model::peers::Address;
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{Deployment, Model, Node, Topology};
 use cachewright_render::{conf_file_name, replica_address};
-use cachewright_servers::names::REQUIREPASS;
+use cachewright_servers::names::{REPL_PING_REPLICA_PERIOD, REQUIREPASS};
 
 use crate::running::NodeReport;
-use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, State, Subject};
+use crate::{Action, Change, ChangeClass, ComparedValue, ServerCommand, Severity, State, Subject};
 
 /// What to do about a replica that has no link to a primary outside the spec. Only the replica connects there.
 pub const OUTSIDE_LINK_ADVICE: &str = "see the log of the replica: the address, the login or TLS may be wrong. If the \
@@ -20,6 +20,9 @@ pub const OUTSIDE_LINK_ADVICE: &str = "see the log of the replica: the address, 
 
 /// For a server that should be the primary, but replicates from one outside the spec.
 const CUT_OVER: &str = "to cut over, run `apply`. To stay a replica, name the primary in `replica-of`";
+
+/// In seconds, for a server that hides its settings.
+const DEFAULT_PING_PERIOD: u64 = 10;
 
 /// A server that answered.
 #[derive(Clone, Copy)]
@@ -59,7 +62,7 @@ pub(crate) fn compare(
     }
     if let Some(primary) = &deployment.replica_of {
         for (server, role) in &roles {
-            let difference = compare_with_outside_primary(deployment, primary, server, role);
+            let difference = compare_with_outside_primary(deployment, primary, set, server, role);
             out.extend(difference.map(|difference| (server.report_index, difference)));
         }
         return out;
@@ -68,6 +71,7 @@ pub(crate) fn compare(
         Topology::Standalone => {
             for (server, role) in roles.iter().filter(|(_, role)| *role != Role::Primary) {
                 let difference = role_change(deployment, "primary", server.live_role(role));
+                let difference = difference.severity(Severity::WritesFail);
                 out.push((server.report_index, difference.action(Action::Manual(CUT_OVER.to_owned()))));
             }
         }
@@ -90,6 +94,7 @@ pub(crate) fn compare(
 fn compare_with_outside_primary(
     deployment: &Deployment,
     primary: &Address,
+    set: &ObservedSet<'_>,
     server: &ObservedServer<'_>,
     role: &Role,
 ) -> Option<Change> {
@@ -100,8 +105,7 @@ fn compare_with_outside_primary(
                       of this server";
         return Some(difference.action(Action::Manual(action.to_owned())));
     }
-    role.is_disconnected()
-        .then(|| explain_link(difference, role, name, server, Action::Manual(OUTSIDE_LINK_ADVICE.to_owned())))
+    explain_link(difference, set, name, server, || Action::Manual(OUTSIDE_LINK_ADVICE.to_owned()))
 }
 
 fn role_change(deployment: &Deployment, wanted: &str, live: ComparedValue) -> Change {
@@ -123,9 +127,11 @@ struct ReplicationComparison<'s> {
 impl ReplicationComparison<'_> {
     fn compare(&self) -> Vec<(usize, Change)> {
         let primary = self.set.primary().and_then(|primary| self.deployment.node(&primary.name));
+        let is_disputed = self.set.is_disputed();
         let mut differences = Vec::new();
         for (server, role) in self.roles {
             let difference = match primary {
+                _ if is_disputed => self.rival(role),
                 Some(primary) => self.compare_with_primary(server, role, primary),
                 None => self.compare_without_primary(server, role),
             };
@@ -143,24 +149,22 @@ impl ReplicationComparison<'_> {
     ) -> Option<Change> {
         let address = self.address(primary);
         let should_be_replica =
-            role_change(self.deployment, &format!("replica of {address}"), server.live_role(role));
+            || role_change(self.deployment, &format!("replica of {address}"), server.live_role(role));
         let is_initial_primary = server.node.id == self.initial_primary.id;
         match SetProblem::from_role(&server.node.id.0, role, Some(&primary.id.0)) {
-            Some(SetProblem::SecondPrimary) => Some(self.second_primary(should_be_replica, server, primary)),
+            Some(SetProblem::SecondPrimary) => {
+                Some(self.second_primary(should_be_replica(), server, primary))
+            }
             Some(SetProblem::WrongPrimary) => {
                 let action = format!(
                     "make sure that {} has all data, then run `REPLICAOF {address}` and `CONFIG REWRITE`: the replica \
                      drops its own data",
                     primary.id
                 );
-                Some(should_be_replica.action(Action::Manual(action)))
+                Some(should_be_replica().severity(Severity::DataAtRisk).action(Action::Manual(action)))
             }
-            Some(SetProblem::Syncing | SetProblem::LinkDown) => {
-                // If the primary is down, this explains the link, so report the link only if the primary answered.
-                let primary = self.observed(primary)?;
-                let advice = broken_link_advice(self.deployment, server, primary, self.reports);
-                Some(explain_link(should_be_replica, role, address, server, advice))
-            }
+            _ if let Some(change) = self.broken_link(should_be_replica(), server, primary) => Some(change),
+            _ if self.has_lost_all_replicas(server) => Some(self.lone_primary()),
             _ if primary.id == self.initial_primary.id => None,
             _ if *role == Role::Primary => Some(self.new_primary(server)),
             _ if is_initial_primary => Some(
@@ -169,6 +173,54 @@ impl ReplicationComparison<'_> {
             ),
             _ => None,
         }
+    }
+
+    /// Completes the difference of a replica that does not get the writes of `primary`. `None` if it does.
+    fn broken_link(&self, change: Change, server: &ObservedServer<'_>, primary: &Node) -> Option<Change> {
+        // That the primary is down is reported already, and explains the link.
+        if self.report_of(primary).is_some_and(|report| report.outcome.is_err()) {
+            return None;
+        }
+        let advice = || broken_link_advice(self.deployment, server, self.observed(primary), self.reports);
+        explain_link(change, self.set, self.address(primary), server, advice)
+    }
+
+    /// `None` if the node was not selected.
+    fn report_of(&self, node: &Node) -> Option<&NodeReport<'_>> {
+        self.reports.iter().find(|report| std::ptr::eq(report.node.node, node))
+    }
+
+    /// Whether a primary has no replica, which only shows here because the others were not selected.
+    fn has_lost_all_replicas(&self, server: &ObservedServer<'_>) -> bool {
+        let observed = &server.reported.observed;
+        let mut others = self.deployment.nodes.iter().filter(|node| node.id != server.node.id).peekable();
+        observed.is_primary()
+            && !observed
+                .replicas()
+                .iter()
+                .any(|replica| replica.is_online && replica.lag_seconds <= Some(MAX_SILENCE_SECONDS))
+            && others.peek().is_some()
+            && others.all(|node| self.report_of(node).is_none())
+    }
+
+    fn lone_primary(&self) -> Change {
+        role_change(self.deployment, "a primary with replicas", State::WithoutReplicas.into())
+            .severity(Severity::DataAtRisk)
+            .note("its writes have no copy, and another server may have replaced it")
+            .action(Action::Manual("check the whole deployment, and not only this node".to_owned()))
+    }
+
+    /// Reports each of several primaries, if any of them may have writes that the others lack. It names no command, because
+    /// `REPLICAOF` drops those writes.
+    fn rival(&self, role: &Role) -> Option<Change> {
+        let advice = "find out which one your clients write to, and back up the others before you make them its replicas: \
+                      see `cachewright explain several-primaries`";
+        (*role == Role::Primary).then(|| {
+            role_change(self.deployment, "the only primary, or a replica", ComparedValue::Primary)
+                .severity(Severity::DataAtRisk)
+                .note("there are several primaries, and each may have writes that the others lack")
+                .action(Action::Manual(advice.to_owned()))
+        })
     }
 
     /// `None` if the node did not answer.
@@ -196,7 +248,7 @@ impl ReplicationComparison<'_> {
                 "save the writes that only this server has, then send it `REPLICAOF {host} {port}` and `CONFIG REWRITE`"
             ))
         };
-        change.action(action).note(note)
+        change.severity(Severity::DataAtRisk).action(action).note(note)
     }
 
     /// Reports the current primary after a failover. That is only drift if the rendered files would undo it.
@@ -215,6 +267,7 @@ impl ReplicationComparison<'_> {
             server.node.id
         );
         Change { subject: Subject::File(file), class: ChangeClass::Changed, ..change }
+            .severity(Severity::DataAtRisk)
             .note("the rendered files are outdated: installing them makes this primary a replica, which loses writes")
             .action(Action::Manual(action))
     }
@@ -239,12 +292,17 @@ impl ReplicationComparison<'_> {
                 "run `REPLICAOF NO ONE` on the node with the highest `master_repl_offset`"
             };
             return Some(
-                changed("primary").action(Action::Manual(action.to_owned())).note("there is no primary"),
+                changed("primary")
+                    .severity(Severity::WritesFail)
+                    .action(Action::Manual(action.to_owned()))
+                    .note("there is no primary"),
             );
         }
         // The address that it replicates from belongs to no known server.
         matches!(role, Role::Replica { primary: None, .. }).then(|| {
-            changed("primary, or replica of one").note("the spec seems to have no server at this address")
+            changed("primary, or replica of one")
+                .severity(Severity::DataAtRisk)
+                .note("the spec seems to have no server at this address")
         })
     }
 
@@ -255,36 +313,47 @@ impl ReplicationComparison<'_> {
     }
 }
 
-/// Completes the difference of a disconnected replica. Right after its start and during a sync, this is an expected change.
-/// `primary_name` is how the report names its primary, and `advice` is for a link that is broken.
+/// Completes the difference of a replica that lacks the data of its primary, or gets no more of it. `None` for any other
+/// server. `primary_name` is how the report names its primary, and `advice` is for a link that is broken.
+///
+/// A sync ends by itself, but counts as drift too: until then, a reboot of the primary loses keys.
 pub(super) fn explain_link(
     difference: Change,
-    role: &Role,
+    set: &ObservedSet<'_>,
     primary_name: String,
     replica: &ObservedServer<'_>,
-    advice: Action,
-) -> Change {
-    if role.link() == Some(Link::Syncing) {
-        let live = State::Syncing(primary_name).into();
-        return Change { class: ChangeClass::Expected, live, ..difference }
-            .action(Action::Manual("nothing to do: wait until the replica has all data".to_owned()))
-            .note("the replica is copying the data of its primary (first sync)");
-    }
-    if replica.reported.observed.is_connecting() {
-        let advice =
-            "run this again in a few seconds: if the replica still has no link then, that counts as drift";
-        return Change { class: ChangeClass::Expected, ..difference }
-            .action(Action::Manual(advice.to_owned()))
-            .note("the replica has just started, and has not connected to its primary yet");
-    }
-    difference.action(advice)
+    advice: impl FnOnce() -> Action,
+) -> Option<Change> {
+    let name = &replica.node.id.0;
+    let difference = difference.severity(Severity::DataAtRisk);
+    let wait =
+        || Action::Manual("wait until the replica has all data, and leave its primary running".to_owned());
+    Some(match set.role(name)?.link()? {
+        Link::Syncing => Change { live: State::Syncing(primary_name).into(), ..difference }
+            .action(wait())
+            .note("the replica is still copying the data of its primary"),
+        Link::Down if replica.reported.observed.is_connecting() => difference
+            .action(wait())
+            .note("the replica has just started, and has not connected to its primary yet"),
+        Link::Down => difference.action(advice()),
+        Link::Lagging | Link::Up => {
+            set.silence(
+                name,
+                replica.reported.config.number_as(REPL_PING_REPLICA_PERIOD).unwrap_or(DEFAULT_PING_PERIOD),
+            )?;
+            let advice = "check the network between the two servers, and whether one of them is overloaded";
+            Change { live: State::CutOff(primary_name).into(), ..difference }
+                .action(Action::Manual(advice.to_owned()))
+                .note("the link is open, but has been silent for too long, so the replica may lack the last writes")
+        }
+    })
 }
 
 /// What to do about a link that is down. The cause is probably the login, if it differs from the spec on either side.
 pub(super) fn broken_link_advice(
     deployment: &Deployment,
     replica: &ObservedServer<'_>,
-    primary: &ObservedServer<'_>,
+    primary: Option<&ObservedServer<'_>>,
     reports: &[NodeReport<'_>],
 ) -> Action {
     let user = deployment.replication_user().unwrap_or(DEFAULT_USER);
@@ -294,10 +363,10 @@ pub(super) fn broken_link_advice(
             causes.push(format!("`{}` on {}", change.subject, replica.node.id));
         }
     }
-    for change in reports[primary.report_index].differences() {
-        if may_break_login_of(user, change) {
-            causes.push(format!("`{}` on {}", change.subject, primary.node.id));
-        }
+    if let Some(primary) = primary {
+        let changes = reports[primary.report_index].differences().iter();
+        let breaking = changes.filter(|change| may_break_login_of(user, change));
+        causes.extend(breaking.map(|change| format!("`{}` on {}", change.subject, primary.node.id)));
     }
     causes.dedup();
     Action::Manual(if causes.is_empty() {

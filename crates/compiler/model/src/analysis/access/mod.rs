@@ -2,12 +2,14 @@
 //! which dangerous things a user can do once logged in (`powers.rs`). The security rules, the risk `exposure` and the
 //! report about a new server all use this module.
 
+mod anonymous;
 mod entrances;
 mod login;
 mod memcached;
 mod powers;
 mod reach;
 
+pub use self::anonymous::{Audience, has_memcached_login, open_users};
 pub use self::entrances::Entrances;
 pub use self::login::{
     Authentication, authentication, default_user, has_unmanaged_users, is_non_empty, protected_mode_applies,

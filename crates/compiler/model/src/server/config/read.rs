@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use cachewright_diagnostic::Span;
 use cachewright_servers::catalog::{Directive, directive};
 use cachewright_servers::names::{
-    self, APPENDONLY, CLIENT_OUTPUT_BUFFER_LIMIT, DATABASES, PIDFILE, PRELOAD_FILE, SAVE,
+    self, APPENDONLY, CLIENT_OUTPUT_BUFFER_LIMIT, DATABASES, LISTEN, PIDFILE, PRELOAD_FILE, SAVE,
     SHUTDOWN_ON_SIGTERM, TLS_AUTH_CLIENTS_USER, USER,
 };
 use cachewright_servers::value::{FileValues, OutputLimits, SavePoint, Value};
@@ -203,6 +203,24 @@ impl ServerConfig {
     /// Whether it is known to log a client in as the user that its certificate names.
     pub fn has_certificate_logins(&self) -> bool {
         self.enum_value(TLS_AUTH_CLIENTS_USER).is_some_and(|field| field != "off")
+    }
+
+    /// Whether a module is loaded, or a setting that is off by default is on.
+    pub fn uses(&self, name: &str) -> bool {
+        if self.target.build.modules.contains(name) || self.running_modules().any(|module| module == name) {
+            return true;
+        }
+        match self.in_effect(name).value {
+            ConfigValue::Known(Value::Bool(is_on)) => is_on,
+            ConfigValue::Known(Value::Text(text)) => !text.is_empty(),
+            ConfigValue::Known(value) => value.as_number() != Some(0) && value.as_enum() != Some("no"),
+            _ => false,
+        }
+    }
+
+    /// Whether a memcached has an address that is exempt from TLS.
+    pub fn has_listener_without_tls(&self) -> bool {
+        self.text(LISTEN).is_some_and(|list| list.split(',').any(|entry| entry.starts_with("notls:")))
     }
 
     /// Whether it has save points.

@@ -108,7 +108,7 @@ impl Setting {
     }
 
     /// Whether it is an eviction policy that may delete any key.
-    pub(crate) fn evicts_any_key(&self) -> bool {
+    pub fn evicts_any_key(&self) -> bool {
         self.value.known().and_then(Value::as_enum).is_some_and(|policy| policy.starts_with("allkeys-"))
     }
 
