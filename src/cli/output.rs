@@ -26,11 +26,13 @@ pub(super) struct Output {
     stdout_error: Option<io::ErrorKind>,
     /// The text of both streams, if it is collected instead of printed.
     pub(super) captured: Option<String>,
+    /// Whether standard output is kept free for a JSON document, so that [`Self::print`] writes to standard error.
+    pub(super) is_for_document: bool,
 }
 
 impl Output {
     pub(super) fn new(color: ColorChoice) -> Self {
-        Output { color, stdout_error: None, captured: None }
+        Output { color, stdout_error: None, captured: None, is_for_document: false }
     }
 
     /// Collects the text of both streams in [`Self::captured`] instead of printing it, for `mcp`.
@@ -92,8 +94,16 @@ impl Output {
 
     /// Prints sanitized text to standard output.
     pub(super) fn print(&mut self, text: impl AsRef<str>) {
+        if self.is_for_document {
+            return self.eprint(text);
+        }
         let text = sanitize_output(text.as_ref(), self.stdout_uses_color());
         self.write(text.as_bytes());
+    }
+
+    /// Prints the document that standard output was kept free for.
+    pub(super) fn print_document(&mut self, json: &str) {
+        self.write(sanitize_output(json, false).as_bytes());
     }
 
     /// Like [`Self::print`], but text that does not fit the terminal goes to the pager.

@@ -58,6 +58,10 @@ pub(super) struct ApplyArgs {
     #[command(flatten)]
     execute: ExecuteArgs,
 
+    /// With `json`, print the steps that were taken and what is left, as `plan` does. All other text goes to standard error
+    #[arg(long, value_name = "FORMAT", default_value = "human")]
+    format: PlainFormat,
+
     #[command(flatten)]
     hosts: HostArgs,
 }
@@ -152,8 +156,8 @@ pub(super) struct HostArgs {
     #[arg(long, conflicts_with_all = ["no_ssh", "ssh_config"])]
     local: bool,
 
-    /// Do not use ssh: connect only to the servers, and change only roles, cluster members and slots. Use this if
-    /// another tool installs the files on the hosts
+    /// Do not use ssh: connect only to the servers, and change roles, cluster members and slots. With plain files, also
+    /// change the settings and users that need no restart. Use this if another tool installs the files
     #[arg(long, conflicts_with = "ssh_config")]
     no_ssh: bool,
 
@@ -214,6 +218,7 @@ pub(super) fn plan(args: &PlanArgs, output: &mut Output) -> Exit {
 }
 
 pub(super) fn apply(args: &ApplyArgs, output: &mut Output) -> Exit {
+    output.is_for_document = args.format == PlainFormat::Json;
     converge_to_spec(&args.selection, &args.hosts, Mode::Execute(&args.execute), output)
 }
 
@@ -224,8 +229,7 @@ fn converge_to_spec(
     mode: Mode<'_>,
     output: &mut Output,
 ) -> Exit {
-    // Without ssh no file can be installed, which leaves only roles, cluster members and slots.
-    let goal = if hosts.no_ssh { Goal::Topology } else { Goal::Everything };
+    let goal = if hosts.no_ssh { Goal::WithoutHosts } else { Goal::Everything };
     let SelectionArgs { spec, selectors, restart, allow } = selection;
     let job = Job {
         selectors,
@@ -454,7 +458,7 @@ fn run_on_fleet(
                 _ => Vec::new(),
             };
             let options = Options { goal, accepted: args.accept.clone(), wait: args.wait };
-            let exit = carry_out(fleet, &options, skipped, args.yes, invocation, output);
+            let exit = carry_out(fleet, spec, &options, skipped, args.yes, invocation, output);
             if exit == Exit::Clean {
                 output.print(fleet.for_applications(&introduced, output.human_options()));
             }
@@ -566,6 +570,7 @@ fn exit_for(remaining: &Remaining<'_>) -> Exit {
 /// Runs the plan, and prints a summary or how far it got. `yes` is `--yes`, which skips the confirmation.
 fn carry_out(
     fleet: &mut Fleet<'_>,
+    spec: &LoadedSpec,
     options: &Options,
     skipped: &[String],
     yes: bool,
@@ -606,6 +611,13 @@ fn carry_out(
         output.print(remaining_text + &summary);
     } else {
         output.print(format!("\n{}\n{summary}", remaining_text.trim_end()));
+    }
+    if output.is_for_document {
+        output.print_document(&cachewright_plan::report::document(
+            &attempted,
+            &remaining,
+            &spec.compiled.sources,
+        ));
     }
     let exit_for_losses = if has_losses { Exit::Findings } else { Exit::Clean };
     exit_for(&remaining).most_severe(exit_for_losses)

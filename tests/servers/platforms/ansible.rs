@@ -23,9 +23,13 @@ impl Fleet {
     fn start() -> Self {
         let fleet = Fleet(TestHosts::with_debian_packages(4));
         let control = fleet.control();
-        for name in ["cachewright.toml", "inventory.ini", "playbook.yml"] {
+        for name in ["cachewright.toml", "inventory.ini", "late-address.conf", "playbook.yml", "restart.yml"]
+        {
             let mut text = std::fs::read_to_string(repo_path("examples/ansible").join(name)).unwrap();
-            text = text.replace(r#", "10.0.2.21""#, "").replace("10.0.2.21\n", "");
+            text = text
+                .replace(r#", "10.0.2.21""#, "")
+                .replace("cache/10.0.2.21\n", "")
+                .replace("pages/10.0.2.21\n", "");
             for (example, host) in
                 ["10.0.1.11", "10.0.2.11", "10.0.3.11", "10.0.1.21"].iter().zip(&fleet.0.hosts)
             {
@@ -44,14 +48,20 @@ impl Fleet {
 
     #[track_caller]
     fn run(&self, script: &str) -> String {
-        self.control().run(&format!("cd /root; {PASSWORDS}; {script}"))
+        self.control().run(&format!("cd /root; {PASSWORDS}; ! test -e rotated || . ./rotated; {script}"))
     }
 
     /// Renders the spec and runs the playbook. Returns whether that has changed anything.
     #[track_caller]
-    fn play(&self) -> bool {
-        let output = self.run(&format!("cachewright render -o out; {PLAY}"));
-        output.matches("changed=0").count() < self.0.hosts.len()
+    fn play(&self, options: &str) -> bool {
+        let output = self.run(&format!("cachewright render -o out; {PLAY} {options}"));
+        output.lines().any(|line| line.contains(" changed=") && !line.contains(" changed=0"))
+    }
+
+    /// When each unit was last started, by host.
+    fn starts(&self, units: &str) -> Vec<String> {
+        let show = format!("systemctl show --value -p InvocationID {units}");
+        self.0.hosts.iter().map(|host| host.run(&show)).collect()
     }
 
     fn wait_for_no_drift(&self) {
@@ -67,7 +77,7 @@ fn the_playbook_rolls_out_a_restart_after_a_failover_as_root() {
     let refused = fleet.control().try_run(&format!("cd /root; cachewright render -o out; {PLAY}"));
     assert!(stdout_and_stderr(&refused).contains("failed=1"), "it ran without the passwords");
     assert_eq!(hosts[0].run("redis-cli PING"), "PONG", "the failed run has changed the server");
-    assert!(fleet.play());
+    assert!(fleet.play(""));
     fleet.wait_for_no_drift();
 
     // The primary stops, and the sentinels replace it.
@@ -86,11 +96,23 @@ fn the_playbook_rolls_out_a_restart_after_a_failover_as_root() {
         "sentinel": { "password": fleet.run("echo $SENTINEL_CLIENT_PASSWORD") },
         "server": { "username": "app", "password": fleet.run("echo $APP_PASSWORD") },
     }));
-    fleet.run("sed -i -e '/^config.appendonly/a config.databases = 32' -e 's/= 256/= 128/' cachewright.toml");
-    assert!(fleet.play());
+    // A live setting, `appendonly`, a restart, and new passwords for all but the clients of the set.
+    let cache = "REDISCLI_AUTH=$CACHE_PASSWORD redis-cli -h h4";
+    fleet.run(&format!("{cache} SET kept 1"));
+    let before = (fleet.starts("redis-sentinel memcached"), fleet.starts("redis-server"));
+    fleet.run(
+        "sed -i -e '/^config.appendonly/a config.databases = 32' -e '/allkeys-lru/a config.appendonly = true' \
+         -e 's/= 256/= 512/' -e 's/= 10000/= 9000/' cachewright.toml; \
+         for name in ADMIN CACHE OBSERVER REPLICA SENTINEL; do \
+         echo \"export ${name}_PASSWORD_OLD=\\$${name}_PASSWORD ${name}_PASSWORD=new-\\$${name}_PASSWORD\"; done >rotated",
+    );
+    assert!(fleet.play("-e accept=lockout"));
     writer.assert_nothing_lost();
     fleet.wait_for_no_drift();
-    assert!(!fleet.play(), "the files that the servers have rewritten count as changed");
+    assert_eq!(fleet.starts("redis-sentinel memcached"), before.0);
+    let restarted = fleet.starts("redis-server").into_iter().zip(before.1).map(|(now, before)| now != before);
+    assert_eq!(restarted.collect::<Vec<_>>(), [true, true, true, false]);
+    assert!(!fleet.play(""), "the files that the servers have rewritten count as changed");
 
     // At a boot, the units start before their host has its address.
     let late = fleet.control();
@@ -101,6 +123,7 @@ fn the_playbook_rolls_out_a_restart_after_a_failover_as_root() {
         });
     });
     fleet.wait_for_no_drift();
+    assert_eq!(fleet.run(&format!("{cache} GET kept")), "1");
 
     // A server that only listens on loopback is reached through ssh.
     let address = &hosts[0].address;

@@ -26,7 +26,7 @@ use crate::support::team::Team;
 
 /// A directory with a cachewright.toml, and the servers that run in it. All secrets are in `$PW` and `$OTHER`.
 pub(super) struct Project<'a> {
-    running: Vec<Background>,
+    pub(super) running: Vec<Background>,
     pub(super) team: Team,
     server: &'a Server,
 }
@@ -330,6 +330,10 @@ fn roles_that_break_survives_are_drift_until_the_printed_command_has_run() {
     project.run("sed /survives/d cachewright.toml >any.toml; cachewright drift any.toml", 0);
     project.run("cachewright drift any.toml --deny expected", 1);
     assert_fix_works("2 of 3 voters", "failover");
+
+    project.run(&format!("cachewright failover cache --to 127.0.0.3-{second} --yes"), 0);
+    project.run("cachewright plan --no-ssh", 1);
+    project.run("cachewright apply --no-ssh --yes && cachewright drift", 0);
 
     // Two replicas swap their primaries, so that one is on the host of its primary.
     for (replica, primary) in [(2, 2), (3, 4)] {

@@ -14,9 +14,11 @@ mod proxy;
 mod redis_cloud;
 mod redis_enterprise;
 mod released_containers;
+mod severities;
 mod starters;
 mod stock_writer;
 mod terraform;
+mod without_ssh;
 mod year;
 
 use std::collections::BTreeMap;

@@ -13,6 +13,10 @@ use super::Address;
 pub struct TrustedServers(Vec<Address>);
 
 impl TrustedServers {
+    pub fn addresses(&self) -> &[Address] {
+        &self.0
+    }
+
     /// Host names are not resolved: the server that reports a name may also control what it resolves to.
     pub fn contains(&self, host: &str, port: u16) -> bool {
         self.0.iter().any(|trusted| trusted.port == port && same_host(&trusted.host, host))

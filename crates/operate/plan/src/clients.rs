@@ -13,6 +13,9 @@ const UNANNOUNCED_SWITCHOVER: &str =
     "clients lose their connections, and then get `READONLY` from the old primary";
 const MANUAL_FAILOVER: &str = "without Sentinel, you must point your clients to the new primary yourself. They lose \
                                their connections, and then get `READONLY` from the old primary";
+const SERVICE_STAYS: &str = "the Service still leads to the first pod, so its clients get `READONLY` until that pod is the \
+                             primary again. With Sentinel, clients follow a switchover";
+const NOT_SAVED: &str = "this leaves the files alone: install the new ones, or a restart undoes the change";
 const CUT_OVER: &str = "then point the clients to the new primary, stop the old one, and roll out the new files. A \
                         server that starts on an old plain file, or with old files and an empty disk, replaces its keys \
                         with those of the old primary: see `cachewright explain moving-in`";
@@ -45,6 +48,7 @@ fn note(group: &Group, goal: &Goal, operation: &Operation) -> Option<&'static st
             Some(CUT_OVER)
         }
         Operation::SwitchOver { .. } if !group.watchers.is_empty() => Some(SWITCHOVER),
+        Operation::SwitchOver { .. } if group.has_fixed_service => Some(SERVICE_STAYS),
         Operation::SwitchOver { .. } if matches!(goal, Goal::Failover { .. }) => Some(MANUAL_FAILOVER),
         Operation::SwitchOver { .. } => Some(UNANNOUNCED_SWITCHOVER),
         // In a replicated set, the note of the switchover says this.
@@ -53,6 +57,7 @@ fn note(group: &Group, goal: &Goal, operation: &Operation) -> Option<&'static st
         Operation::Configure(updates) if updates.iter().any(|update| update.stage == Stage::Finish) => {
             Some(CLOSED)
         }
+        Operation::Configure(_) if group.has_plain_files => Some(NOT_SAVED),
         _ => None,
     }
 }

@@ -10,6 +10,7 @@ use cachewright_change::Risk;
 use cachewright_change::risks::empty_promotion;
 use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::peers::Address;
+use cachewright_model::spec::Survives;
 use cachewright_model::{AnyNode, BackupPolicy, Deployment, Model, Shard, Slots, Topology, sentinels_dir};
 use cachewright_servers::names::{
     MAXMEMORY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
@@ -36,6 +37,14 @@ pub struct Group {
     pub watchers: Vec<Watcher>,
     /// Whether it has a proxy that its users install themselves.
     pub has_manual_proxy: bool,
+    /// Whether its clients use a Kubernetes Service that leads to the initial primary, whatever the roles.
+    pub has_fixed_service: bool,
+    /// Whether its users install its files, and start its servers.
+    pub has_plain_files: bool,
+    /// The failure that the spec says it survives.
+    pub survives: Option<Survives>,
+    /// The address of an old primary that an interrupted cut-over has left unable to log in to its successor.
+    pub stray_primary: Option<String>,
     /// The servers that its members or watchers report, and that we have not contacted.
     pub unknown: Vec<cachewright_live::Address>,
     /// The size of the keys in each slot that has been measured.
@@ -416,6 +425,12 @@ impl Group {
             watchers: Vec::new(),
             has_manual_proxy: deployment
                 .is_some_and(|deployment| deployment.proxy().is_some() && deployment.platform.has_hosts()),
+            has_fixed_service: deployment.is_some_and(|deployment| {
+                deployment.platform.has_pods() && matches!(deployment.topology, Topology::Replicated { .. })
+            }),
+            has_plain_files: deployment.is_some_and(|deployment| deployment.platform.has_plain_files()),
+            survives: deployment.and_then(|deployment| Some(deployment.spec.survives?.value)),
+            stray_primary: None,
             unknown: Vec::new(),
             slot_sizes: BTreeMap::new(),
         }

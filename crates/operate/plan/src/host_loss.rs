@@ -1,20 +1,30 @@
-//! Says so if a deployment survives the loss of any one host before a plan, but not after it. `check` cannot: it only
-//! knows the initial roles.
+//! Tells whether a deployment survives the loss of a host or a zone. `check` cannot: it only knows the initial roles.
 
 use cachewright_live::{PlacedServer, Placement};
+use cachewright_model::spec::Survives;
 
-use crate::{Group, Remark, Status, Step};
+use crate::{Group, Member, Remark, Status, Step};
 
+impl Group {
+    /// Whether a cluster has a primary that would not be replaced after the failure that its `survives` declares.
+    pub(crate) fn breaks_survives(&self) -> bool {
+        let mut kinds = self.survives.into_iter().flat_map(Survives::domains);
+        self.members.iter().all(Member::is_running)
+            && kinds.any(|kind| irreplaceable_primary(&placement(self, &[], *kind)).is_some())
+    }
+}
+
+/// Says so if a deployment survives the loss of any one host before a plan, but not after it.
 /// The remark goes to the last step of the deployment or its sentinels.
 pub(crate) fn add_remarks(before: &[Group], after: &[Group], steps: &mut [Step]) {
     for old in before {
         let Some(new) = after.iter().find(|group| group.name == old.name) else { continue };
         let is_related = |name: &String| *name == old.name || old.sentinel_group.as_ref() == Some(name);
-        let old_placement = placement(old, before);
+        let old_placement = placement(old, before, Survives::Host);
         if let Some(step) = steps.iter_mut().rfind(|step| is_related(&step.group))
             && old_placement.primaries().next().is_some()
             && irreplaceable_primary(&old_placement).is_none()
-            && let Some(primary) = irreplaceable_primary(&placement(new, after))
+            && let Some(primary) = irreplaceable_primary(&placement(new, after, Survives::Host))
         {
             step.remarks.push(Remark::SinglePointOfFailure { group: old.name.clone(), primary });
         }
@@ -26,14 +36,17 @@ fn irreplaceable_primary(placement: &Placement<'_>) -> Option<String> {
     Some(primary.name.to_owned())
 }
 
-/// The hosts of a group and of its sentinels. It only has the primaries that a cluster or sentinels are meant to replace.
-fn placement<'g>(group: &'g Group, all: &'g [Group]) -> Placement<'g> {
+/// The hosts or zones of a group and of its sentinels. It only has the primaries that a cluster or sentinels are meant to replace.
+fn placement<'g>(group: &'g Group, all: &'g [Group], kind: Survives) -> Placement<'g> {
+    let domain = |member: &'g Member| {
+        member.zone.as_deref().filter(|_| kind == Survives::Zone).unwrap_or(&member.host)
+    };
     let monitored = if group.watchers.is_empty() { None } else { group.primary() };
     let servers = group.members.iter().map(|member| {
         let can_be_promoted = member.is_running() && (group.is_cluster() || member.priority > 0);
         PlacedServer {
             name: &member.name,
-            domain: &member.host,
+            domain: domain(member),
             is_primary: member.has_slots() || monitored.is_some_and(|primary| primary.name == member.name),
             successor_of: if can_be_promoted { member.primary() } else { None },
         }
@@ -42,7 +55,7 @@ fn placement<'g>(group: &'g Group, all: &'g [Group]) -> Placement<'g> {
     let sentinels = sentinels.filter(|sentinel| sentinel.status != Status::Stopped);
     Placement {
         servers: servers.collect(),
-        sentinels: sentinels.map(|sentinel| sentinel.host.as_str()).collect(),
+        sentinels: sentinels.map(domain).collect(),
         quorum: group.watchers.iter().map(|watcher| watcher.quorum).max().unwrap_or(0),
     }
 }

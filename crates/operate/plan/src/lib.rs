@@ -78,8 +78,8 @@ pub use crate::pairing::{same_servers, takes_place_of};
 pub enum Goal {
     /// Makes the servers match the spec in every respect.
     Everything,
-    /// Only what the Redis protocol can change about roles, members and slots.
-    Topology,
+    /// Only what needs no access to the hosts: roles, members and slots, and the live changes of plain files.
+    WithoutHosts,
     /// Makes replicas the primaries of their deployment or shards, in place of primaries that are down.
     Promote { group: String, to: Vec<String> },
     /// Makes a node the primary of its deployment or shard.

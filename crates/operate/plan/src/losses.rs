@@ -196,6 +196,17 @@ impl LossDetector {
         }
     }
 
+    /// Records that a switchover was aborted. Its primary may have been a replica for a moment, with writes paused, and then
+    /// has a new replication ID.
+    pub fn expect_abort(&mut self, step: &Step) {
+        if let Operation::SwitchOver { from, .. } = &step.operation
+            && let Some(sighting) =
+                self.groups.get_mut(&step.group).and_then(|history| history.seen.get_mut(from))
+        {
+            sighting.replication_id = None;
+        }
+    }
+
     /// Compares the state of each server with the last one that was seen.
     pub fn observe(&mut self, groups: &[Group]) {
         for group in groups {

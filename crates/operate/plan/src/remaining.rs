@@ -5,8 +5,9 @@ use cachewright_change::running::NodeReport;
 use cachewright_change::{Action, Change, Subject};
 use cachewright_live::Error;
 use cachewright_model::AnyNode;
+use cachewright_servers::names::REPLICA_PRIORITY;
 
-use crate::{Goal, Step};
+use crate::{Goal, Group, Operation, Step, plan};
 
 #[derive(Debug, Default)]
 pub struct Remaining<'m> {
@@ -15,6 +16,8 @@ pub struct Remaining<'m> {
     pub(crate) unchecked: Vec<(AnyNode<'m>, Unchecked)>,
     /// The nodes that are not selected, and were seen to have drift.
     pub(crate) unselected: Vec<AnyNode<'m>>,
+    /// What the owner of plain files has to do, in this order: restarts, the switchovers before them, and manual steps.
+    pub(crate) restarts: Vec<Step>,
     /// Whether the spec has nodes that are not selected.
     pub is_partial: bool,
 }
@@ -57,6 +60,23 @@ impl<'m> Remaining<'m> {
         }
     }
 
+    /// Records the restarts that `apply` would make if it could reach the hosts of the groups with plain files.
+    pub fn add_restarts(&mut self, groups: &[Group]) {
+        let plain: Vec<Group> = groups.iter().filter(|group| group.has_plain_files).cloned().collect();
+        let restarts = |name: &String| {
+            let mut members =
+                plain.iter().filter(|group| group.name == *name).flat_map(|group| &group.members);
+            members.any(|member| !member.work.restart.is_empty() || !member.work.blockers.is_empty())
+        };
+        self.restarts = plan(&plain, &Goal::Everything);
+        self.restarts.retain(|step| {
+            matches!(
+                step.operation,
+                Operation::Restart(_) | Operation::SwitchOver { .. } | Operation::Manual(_)
+            ) && restarts(&step.group)
+        });
+    }
+
     pub fn add_left_out(&mut self, node: AnyNode<'m>) {
         self.unchecked.push((node, Unchecked::LeftOut));
     }
@@ -68,15 +88,21 @@ impl<'m> Remaining<'m> {
             return self;
         }
         for (node, changes) in &mut self.differences {
-            let has_steps = steps.iter().any(|step| step.group == node.group_dir());
-            // The steps may fix the configuration of their group, unless they only change the topology.
-            let may_fix_config = has_steps && *goal != Goal::Topology;
+            let mut own = steps.iter().filter(|step| step.group == node.group_dir()).peekable();
+            // With access to the hosts, any step of a group may fix its configuration.
+            let may_fix_all = own.peek().is_some() && *goal != Goal::WithoutHosts;
+            let updated: Vec<Subject> = own.flat_map(updated_subjects).collect();
             // Any step may fix roles and members, even those of another group: its sentinels see the change too.
-            changes.retain(|change| !is_about_peers(change) && !may_fix_config);
+            changes.retain(|change| {
+                let may_be_updated =
+                    updated.contains(&change.subject) || (is_effect(change) && !updated.is_empty());
+                !(is_about_peers(change) || may_fix_all || may_be_updated)
+            });
         }
         self.differences.retain(|(_, changes)| !changes.is_empty());
         // Other goals may start a node or fix its login, after which it can be checked.
-        self.unchecked.retain(|(_, reason)| *goal == Goal::Topology || matches!(reason, Unchecked::LeftOut));
+        self.unchecked
+            .retain(|(_, reason)| *goal == Goal::WithoutHosts || matches!(reason, Unchecked::LeftOut));
         self
     }
 
@@ -94,6 +120,21 @@ impl<'m> Remaining<'m> {
     }
 }
 
+/// The settings and users that a step changes on running servers.
+fn updated_subjects(step: &Step) -> Vec<Subject> {
+    match &step.operation {
+        Operation::Configure(updates) => updates.iter().map(|update| update.subject.clone()).collect(),
+        Operation::SetPriority { .. } => vec![Subject::Setting(REPLICA_PRIORITY.to_owned())],
+        _ => Vec::new(),
+    }
+}
+
+/// Whether it may follow from a setting, such as refused writes.
+fn is_effect(change: &Change) -> bool {
+    matches!(change.subject, Subject::State | Subject::Runtime(_) | Subject::Watch { .. })
+        && !change.needs_restart()
+}
+
 /// Whether it is about roles, members and slots, and not about the configuration of one node.
 fn is_about_peers(change: &Change) -> bool {
     match (&change.subject, &change.action) {
@@ -105,6 +146,7 @@ fn is_about_peers(change: &Change) -> bool {
         (
             Subject::Watch { .. }
             | Subject::Role
+            | Subject::Runtime("survives")
             | Subject::Cluster
             | Subject::Slots(_)
             | Subject::UnknownNode(_),

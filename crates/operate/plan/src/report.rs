@@ -67,6 +67,9 @@ fn describe_operation(operation: &Operation, nodes: &str) -> String {
             format!("make {nodes} the primary, without a vote of the other primaries")
         }
         Operation::Replicate { primary } => format!("make {nodes} replicate from {primary}"),
+        Operation::SettleOldPrimary { primary } => {
+            format!("end the failed logins of the old primary {nodes} to {primary}")
+        }
         Operation::SaveRole => format!("save the current role of {nodes} in its config file"),
         Operation::Monitor { primary } => {
             format!("tell the sentinels on {nodes} to monitor the primary {primary}")
@@ -226,6 +229,8 @@ fn describe_update(update: &Update) -> String {
         (Subject::Setting(name), Some(value)) => format!("set {name} to {value}"),
         // With "set", the value of the next update in the list would seem to be this password's too.
         (Subject::Setting(name), None) => format!("change {name}"),
+        (subject @ Subject::Watch { .. }, Some(value)) => format!("set {subject} to {value}"),
+        (subject @ Subject::Watch { .. }, None) => format!("change {subject}"),
         (Subject::Certificate, Some(files)) => format!("load {files}"),
         (Subject::Password(name), _) => format!("add a password for {name}"),
         (subject, _) if update.is_revocation() => format!("revoke old access of {subject}"),
@@ -245,12 +250,16 @@ pub fn accept_flag(steps: &[Step]) -> Option<String> {
 
 /// The numbered steps with their risks. Empty if there are none.
 pub fn human(title: &str, steps: &[Step], options: HumanOptions) -> String {
+    let flag = accept_flag(steps).map_or_default(|flag| format!(" (needs {flag})"));
+    numbered(&format!("{title}{flag}:"), steps, options)
+}
+
+fn numbered(heading: &str, steps: &[Step], options: HumanOptions) -> String {
     let mut page = TerminalText::new(options);
     if steps.is_empty() {
         return page.text;
     }
-    let flag = accept_flag(steps).map_or_default(|flag| format!(" (needs {flag})"));
-    page.line(&page.paint(BOLD, &format!("{title}{flag}:")));
+    page.line(&page.paint(BOLD, heading));
     let lines = fold(steps);
     let width = lines.iter().map(|line| step_numbers(&line.steps()).len()).max().unwrap_or(0);
     let indent = " ".repeat(width + 4);
@@ -360,7 +369,7 @@ struct TransferJson {
     bytes: u64,
 }
 
-/// The output of `plan --format json`.
+/// The output of `plan --format json`, and with the steps that it has taken, that of `apply`.
 pub fn document(steps: &[Step], remaining: &Remaining<'_>, sources: &Sources) -> String {
     let mut differences = Vec::new();
     for (node, changes) in &remaining.differences {
@@ -377,6 +386,7 @@ pub fn document(steps: &[Step], remaining: &Remaining<'_>, sources: &Sources) ->
         "format": "cachewright.plan",
         "version": 1,
         "steps": json(steps),
+        "restarts": json(&remaining.restarts),
         "differences": differences,
         "unchecked": unchecked.collect::<Vec<_>>(),
     }))
@@ -395,8 +405,8 @@ pub fn remaining(remaining: &Remaining<'_>, goal: &Goal, options: HumanOptions) 
     let mut page = TerminalText::new(options);
     if !remaining.differences.is_empty() {
         let title = match goal {
-            Goal::Topology => {
-                "`--no-ssh` leaves these differences, because it changes only roles, cluster members and slots:"
+            Goal::WithoutHosts => {
+                "`--no-ssh` leaves these differences, because it installs no file and restarts no server:"
             }
             _ => "`apply` has no step for these differences:",
         };
@@ -431,7 +441,7 @@ pub fn remaining(remaining: &Remaining<'_>, goal: &Goal, options: HumanOptions) 
         );
     }
     page.blank_line();
-    page.text
+    page.text + &numbered("Left to you, with the new files:", &remaining.restarts, options)
 }
 
 /// What keeps a run from being a plain success, such as `1 difference is left`.
@@ -440,6 +450,11 @@ pub fn caveats(remaining: &Remaining<'_>) -> Vec<String> {
     let differences = remaining.differences.iter().map(|(_, changes)| changes.len()).sum();
     if differences > 0 {
         caveats.push(format!("{} {} left", pluralize(differences, "difference"), is_or_are(differences)));
+    }
+    let restarts =
+        remaining.restarts.iter().filter(|step| matches!(step.operation, Operation::Restart(_))).count();
+    if restarts > 0 {
+        caveats.push(format!("{} must restart", pluralize(restarts, "node")));
     }
     let nodes: BTreeSet<String> = remaining.unchecked.iter().map(|(node, _)| node.name()).collect();
     if !nodes.is_empty() {

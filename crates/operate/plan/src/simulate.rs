@@ -44,7 +44,7 @@ fn update_sentinel(groups: &mut [Group], index: usize, name: &str, operation: &O
             }
             Operation::StopSentinels if is_monitored => group.set_watcher_status(name, Status::Stopped),
             Operation::Start if is_monitored => group.set_watcher_status(name, Status::Running),
-            Operation::Restart(_) if is_monitored => {
+            Operation::Restart(_) | Operation::Configure(_) if is_monitored => {
                 for watcher in group.watchers.iter_mut().filter(|watcher| watcher.name == name) {
                     watcher.quorum = watcher.wanted_quorum;
                 }
@@ -111,6 +111,7 @@ impl Group {
             Operation::Replicate { primary } | Operation::Manual(Blocker::TwoPrimaries(primary)) => {
                 self.replicate(name, primary);
             }
+            Operation::SettleOldPrimary { .. } => self.stray_primary = None,
             Operation::SaveRole => self.update(name, |member| member.has_unsaved_role = false),
             Operation::Announce => self.announce(name),
             Operation::Monitor { .. } | Operation::ResetSentinel => self.renew_view(name),

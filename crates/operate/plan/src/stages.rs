@@ -39,19 +39,7 @@ impl Planner<'_> {
     pub(crate) fn plan_goal(&mut self) {
         match self.goal {
             Goal::Everything => Stage::iter().for_each(|stage| self.plan_stage(stage)),
-            // The parts of the stages that need only the Redis protocol.
-            Goal::Topology => {
-                self.try_each(Self::refuse_unread_predecessor);
-                self.repair();
-                self.try_each(Self::join_cluster);
-                self.each_even_unselected(Self::monitor);
-                self.each_even_unselected(Self::reset_outvoted_sentinels);
-                self.try_each(Self::reshape_cluster);
-                self.each(Self::replace_leaving_primary);
-                self.each(Self::forget_leaving_nodes);
-                self.each_even_unselected(Self::reset_sentinels);
-                self.each(Self::end_temporary_roles);
-            }
+            Goal::WithoutHosts => Stage::iter().for_each(|stage| self.plan_stage_without_hosts(stage)),
             Goal::Failover { to, .. } => {
                 self.repair();
                 self.each(|planner| planner.fail_over(to));
@@ -84,6 +72,7 @@ impl Planner<'_> {
                 self.each(Self::set_outdated_files_aside);
                 self.try_each(Self::repair_roles);
                 self.try_each(Self::refuse_stopped_nodes_in_migration);
+                self.each(Self::settle_stray_primary);
             }
             Stage::Grant => self.each(Self::update_live),
             Stage::Configure => {
@@ -127,6 +116,48 @@ impl Planner<'_> {
                 self.each_whatever_its_roles(Self::update_live);
                 self.each(Self::restore_priorities);
                 self.each(Self::schedule_backups);
+            }
+        }
+    }
+
+    /// The parts of a stage that need only a connection to the servers. Settings only change on servers of plain files:
+    /// our units and containers build their configuration anew at each start.
+    fn plan_stage_without_hosts(&mut self, stage: Stage) {
+        self.stage = stage;
+        let on_plain_files = |job: fn(&mut Self)| {
+            move |planner: &mut Self| {
+                if planner.group().has_plain_files {
+                    job(planner);
+                }
+            }
+        };
+        match stage {
+            Stage::Repair => {
+                if self.groups().iter().any(|group| group.has_plain_files) {
+                    self.refuse_partial_login_changes();
+                }
+                self.try_each(Self::refuse_unread_predecessor);
+                self.repair();
+                self.each(Self::settle_stray_primary);
+            }
+            Stage::Grant | Stage::Configure => self.each(on_plain_files(Self::update_live)),
+            Stage::SwitchTls | Stage::Restart => {}
+            Stage::Start => self.try_each(Self::join_cluster),
+            Stage::Sentinels => self.each_even_unselected(Self::monitor),
+            Stage::Revoke => {
+                self.each_whatever_its_roles(on_plain_files(Self::update_live));
+                self.each_even_unselected(Self::reset_outvoted_sentinels);
+            }
+            Stage::Membership => {
+                self.try_each(Self::reshape_cluster);
+                self.each(Self::replace_leaving_primary);
+                self.each(Self::forget_leaving_nodes);
+                self.each_even_unselected(Self::reset_sentinels);
+            }
+            Stage::Finish => {
+                self.each_whatever_its_roles(on_plain_files(Self::update_live));
+                self.each(on_plain_files(Self::restore_priorities));
+                self.each(Self::end_temporary_roles);
             }
         }
     }

@@ -134,6 +134,10 @@ pub enum Operation {
     },
     /// Writes the current role to the working file.
     SaveRole,
+    /// Gives a demoted primary outside the spec the login for `primary`, or makes it stop trying to connect.
+    SettleOldPrimary {
+        primary: String,
+    },
     /// Makes the sentinels monitor `primary`.
     Monitor {
         primary: String,

@@ -67,6 +67,10 @@ fn replicated() -> Group {
         watchers: Vec::new(),
         unknown: Vec::new(),
         has_manual_proxy: false,
+        has_fixed_service: false,
+        has_plain_files: false,
+        survives: None,
+        stray_primary: None,
         slot_sizes: [].into(),
     }
 }

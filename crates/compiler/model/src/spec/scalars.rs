@@ -329,6 +329,15 @@ impl fmt::Debug for SecretRef {
 }
 
 impl SecretRef {
+    /// Where an operator puts the value that the secret had before a rotation.
+    #[must_use]
+    pub fn old(&self) -> Self {
+        match self {
+            SecretRef::Env(name) => SecretRef::Env(format!("{name}_OLD")),
+            SecretRef::File(path) => SecretRef::File(format!("{path}.old")),
+        }
+    }
+
     /// Whether a directive's value is meant as a reference: secret directives accept no other table.
     pub(crate) fn is_reference(node: &RawNode, directive_is_secret: bool) -> bool {
         matches!(&node.value, RawValue::Table(table)

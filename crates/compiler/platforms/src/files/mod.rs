@@ -46,7 +46,7 @@ impl Backend for PlainFiles {
     fn commands(&self, _model: &Model, _selected: &[AnyNode<'_>], _files: &[Artifact]) -> Vec<String> {
         vec![
             "# Install the plain files with your own tool: see `cachewright explain files`.".to_owned(),
-            "# For roles, cluster members and slots, run this command again with `--no-ssh`.".to_owned(),
+            "# For all that needs no restart, run this command again with `--no-ssh`.".to_owned(),
             "# To let `apply` install and restart the servers, set `platform = \"hosts\"`.".to_owned(),
         ]
     }

@@ -37,6 +37,11 @@ pub enum StepError {
     )]
     SwitchoverAborted(String),
     #[error(
+        "{from} could not connect and log in to {to} as its replica, so the switchover was aborted and the primary is \
+        unchanged. Check the firewall in that direction, and the replication login of {from}"
+    )]
+    TargetUnreachable { from: String, to: String },
+    #[error(
         "the sentinels ignored the announcement of the primary, and reconfiguring them with `SENTINEL \
         MONITOR` failed too: {0}"
     )]

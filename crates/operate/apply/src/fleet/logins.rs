@@ -86,6 +86,7 @@ fn candidate_logins(
     candidates.extend(logins_without_user(fleet, node));
     candidates.extend(first_login_in_auth_file(node));
     candidates.extend(node.secrets.previous_logins.iter().cloned());
+    candidates.extend(old_logins(fleet, node));
     // A server that we take over may have no users yet, only a `requirepass` that becomes the admin's password.
     // It learns nothing from this: it has just been sent the same password.
     if node.may_be_foreign
@@ -107,6 +108,20 @@ fn candidate_logins(
     }
 
     logins
+}
+
+/// The logins of the admin and of `requirepass`, with the passwords that they had before a rotation. Only the owner of
+/// plain files knows those.
+fn old_logins(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Vec<Credentials> {
+    let admin = node.node.deployment.admin();
+    let of_admin = admin.and_then(|admin| Some((Some(admin.name.value.clone()), admin.plain_password()?)));
+    let of_default = node.node.setting(REQUIREPASS).and_then(|setting| Some((None, setting.secret()?)));
+    let logins = of_admin.into_iter().chain(of_default).filter(|_| node.node.platform().has_plain_files());
+    logins
+        .filter_map(|(user, secret)| {
+            Some(Credentials { user, password: fleet.access.secrets.get(&secret.old())? })
+        })
+        .collect()
 }
 
 /// Where a node may listen instead of at `declared`, because the spec turns TLS on or off or gives it another port.

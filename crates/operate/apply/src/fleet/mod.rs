@@ -80,6 +80,8 @@ pub struct Fleet<'a> {
     pub(crate) former_leftovers: BTreeMap<MemberKey, Endpoint>,
     /// The units that an earlier version of the spec installed, by the address of their host.
     pub(crate) old_units: BTreeMap<String, Vec<Leftover>>,
+    /// See [`Group::stray_primary`]. It is only looked for once.
+    pub(crate) stray_primary: Option<MemberKey>,
     pub(crate) kept: BTreeMap<MemberKey, KeptConnection>,
     /// The last `dataset_size` of each server that was not 0, for when it does not answer.
     pub(crate) data_sizes: BTreeMap<MemberKey, u64>,
@@ -129,6 +131,7 @@ impl<'a> Fleet<'a> {
             leftovers: BTreeMap::new(),
             former_leftovers: BTreeMap::new(),
             old_units: BTreeMap::new(),
+            stray_primary: None,
             kept: BTreeMap::new(),
             data_sizes: BTreeMap::new(),
             wait: Duration::ZERO,

@@ -89,6 +89,11 @@ impl Fleet<'_> {
             (position.unwrap_or(usize::MAX), server.name.clone())
         });
         self.groups = cachewright_plan::groups(self.model, &self.observed);
+        if let Some((name, address)) = &self.stray_primary
+            && let Some(group) = self.groups.iter_mut().find(|group| group.name == *name)
+        {
+            group.stray_primary = Some(address.clone());
+        }
         let observed = self.groups.iter().map(|group| group.name.clone()).filter(is_due);
         self.observed_at.extend(observed.map(|group| (group, start)));
         // Remember the sizes, to show progress while a server does not answer.

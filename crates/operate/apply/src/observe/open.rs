@@ -8,6 +8,7 @@ use cachewright_render::Artifact;
 use super::leftovers::inherit_from_old_units;
 use super::obstacles::find_obstacles;
 use super::scope::Scope;
+use super::undeclared::find_stray_primary;
 use crate::Error;
 use crate::fleet::Fleet;
 use crate::fleet::handshakes::validate_certificates;
@@ -36,6 +37,7 @@ impl<'a> Fleet<'a> {
         fleet.logins = fleet.nodes.iter().map(|node| logins_for(&fleet, node)).collect();
         validate_certificates(&mut fleet);
         fleet.observe(&Scope::Everything)?;
+        find_stray_primary(&mut fleet)?;
         find_obstacles(&mut fleet)?;
         Ok(fleet)
     }

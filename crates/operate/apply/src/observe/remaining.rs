@@ -3,6 +3,8 @@
 use std::time::{Duration, Instant};
 
 use cachewright_change::running::{DriftContext, NodeReport, compare};
+use cachewright_drift::{add_backup_changes, add_placement_changes};
+use cachewright_live::Error;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Secret, SecretSource};
 use cachewright_plan::{Goal, Remaining};
@@ -34,7 +36,7 @@ impl<'a> Fleet<'a> {
     /// selection. Empty for a failover, which does not promise that the servers match the spec.
     pub fn remaining(&self, goal: &Goal, skipped: &[String]) -> Remaining<'a> {
         let mut remaining = Remaining::default();
-        if !matches!(goal, Goal::Everything | Goal::Topology) {
+        if !matches!(goal, Goal::Everything | Goal::WithoutHosts) {
             return remaining;
         }
         let selected = self.nodes.iter().filter(|node| node.is_selected);
@@ -51,6 +53,9 @@ impl<'a> Fleet<'a> {
             } else if !server.is_checked_by_stamp() {
                 remaining.add_selected(report);
             }
+        }
+        if *goal == Goal::WithoutHosts {
+            remaining.add_restarts(&self.groups);
         }
         for node in AnyNode::all(self.model).filter(|node| skipped.contains(&node.name())) {
             remaining.add_left_out(node);
@@ -86,6 +91,16 @@ impl<'a> Fleet<'a> {
             DriftContext { secrets: &secrets, certificates: None, now: time::OffsetDateTime::now_utc() };
         let mut reports = compare(self.model, &states, &context);
         reports.retain(|report| report.node.group_dir() == group);
+        add_placement_changes(self.model, self.access, &states, &mut reports);
+        let connect = |nodes: &[AnyNode<'_>]| {
+            let options = |node: &AnyNode<'_>| {
+                self.options(group, &node.id().0)
+                    .cloned()
+                    .map_err(|error| Error::NoConnection(error.to_string()))
+            };
+            nodes.iter().map(options).collect()
+        };
+        add_backup_changes(self.model, self.access, &states, &connect, &mut reports);
         reports
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use cachewright_change::running::compare_alone;
 use cachewright_live::{
-    ClusterNode, ClusterNodes, ConnectOptions, Credentials, LoginOverride, NodeState, Tunnel,
+    ClusterNode, ClusterNodes, ConnectOptions, Credentials, LoginOverride, NodeState, Observed, Tunnel,
 };
 use cachewright_model::{AnyNode, peers};
 use cachewright_plan::{ObservedNode, UnitState};
@@ -96,6 +96,43 @@ pub(super) fn observe_undeclared(
             observe_trusted(fleet, server, &mention.1).map_err(|error| Error::unreachable(&host, &error))?;
         }
         note_other_sentinels(fleet, mention.0, &name);
+    }
+    Ok(())
+}
+
+/// Looks for the old primary of an interrupted cut-over. None of our servers reports it, because it cannot log in, so
+/// only `--trust` names it. With several deployments in the run, it is unknown whose password it may get.
+pub(super) fn find_stray_primary(fleet: &mut Fleet<'_>) -> Result<(), Error> {
+    let [group] = &fleet.groups[..] else { return Ok(()) };
+    let Some(primary) = group.sole_primary() else { return Ok(()) };
+    let Some(primary) = fleet.observed(&group.name, &primary.name).filter(|server| server.node.is_some())
+    else {
+        return Ok(());
+    };
+    let (name, primary) = (group.name.clone(), primary.endpoint.clone());
+    for address in fleet.trusted.addresses() {
+        let server = ObservedNode::undeclared(
+            fleet.model,
+            name.clone(),
+            address.to_string(),
+            &address.host,
+            vec![address.port],
+        );
+        if fleet.observed.iter().any(|known| {
+            known.endpoint.is_at(&server.endpoint, &peers::Address::new(&address.host, address.port))
+        }) {
+            continue;
+        }
+        let server = read_undeclared(fleet, server, None, None)
+            .map_err(|error| Error::unreachable(&address.host, &error))?;
+        let upstream = server.state.observed().and_then(Observed::upstream);
+        if upstream.is_some_and(|link| {
+            !link.is_up && !link.is_syncing && primary.is_at(&server.endpoint, &link.address())
+        }) {
+            fleet.groups[0].stray_primary = Some(server.name.clone());
+            fleet.stray_primary = Some((name, server.name));
+            break;
+        }
     }
     Ok(())
 }

@@ -292,6 +292,9 @@ impl<'r, B: Backend> Run<'r, B> {
 
     /// Decides whether a step that has failed gets another chance, and says why.
     fn recover(&mut self, step: &Step, error: &StepError) -> Result<(), Error> {
+        if matches!(error, StepError::TargetUnreachable { .. }) {
+            self.detector.expect_abort(step);
+        }
         match error {
             // The cause may be the cooldown after an earlier election. Clients notice each attempt, so retry only
             // once.

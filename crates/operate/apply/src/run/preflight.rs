@@ -12,6 +12,7 @@ use cachewright_plan::{Operation, Step, UnitState};
 use cachewright_servers::names::{ACLFILE, APPENDONLY};
 
 use crate::fleet::Fleet;
+use crate::fleet::command::with_password;
 use crate::host::{Host, HostError};
 use crate::node::DeclaredNode;
 use crate::steps::backup_timer::check_backup_hosts;
@@ -45,12 +46,29 @@ pub(crate) fn preflight(fleet: &Fleet<'_>, steps: &[Step]) -> Result<(), Error> 
             problems.extend(missing_admin(fleet, node).map(|text| fleet.problem(node, text)));
         }
     }
+    problems.extend(missing_passwords(fleet, steps));
     problems.extend(check_backup_hosts(fleet, steps)?);
     // The check of the disk space runs as the server's user, which may be one of the things that a host lacks.
     if problems.is_empty() && !names.is_empty() {
         problems.extend(check_room(fleet, steps)?);
     }
     problems.is_empty().ok_or_else(|| Error::NotReady(problems.into_iter().collect()))
+}
+
+/// The passwords that live changes of plain files need, and that this machine lacks.
+fn missing_passwords(fleet: &Fleet<'_>, steps: &[Step]) -> Vec<HostProblem> {
+    let mut problems = Vec::new();
+    for step in steps {
+        let Operation::Configure(updates) = &step.operation else { continue };
+        let node = step.nodes.first().and_then(|name| fleet.declared(&step.group, name));
+        let Some(node) = node.filter(|node| node.node.platform().has_plain_files()) else { continue };
+        let errors = updates
+            .iter()
+            .flat_map(|update| &update.commands)
+            .filter_map(|command| with_password(node, command).err());
+        problems.extend(errors.map(|error| fleet.problem(node, error.to_string())));
+    }
+    problems
 }
 
 /// The problems that would keep one node from starting.

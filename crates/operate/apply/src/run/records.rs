@@ -46,6 +46,11 @@ pub(super) fn after_step(fleet: &mut Fleet<'_>, step: &Step, console: &mut dyn C
             drop_proved_files(fleet, step)
         }
         Operation::SwitchTls(_) => drop_proved_files(fleet, step),
+        Operation::SettleOldPrimary { .. } => {
+            fleet.stray_primary = None;
+            fleet.groups.iter_mut().for_each(|group| group.stray_primary = None);
+            Ok(())
+        }
         _ => Ok(()),
     }
 }

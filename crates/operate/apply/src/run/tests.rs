@@ -146,6 +146,10 @@ impl<'s> Script<'s> {
     fn new(stage: &'s Stage, steps: impl Into<VecDeque<Step>>) -> Self {
         let group = Group {
             has_manual_proxy: false,
+            has_fixed_service: false,
+            has_plain_files: false,
+            survives: None,
+            stray_primary: None,
             slot_sizes: std::collections::BTreeMap::new(),
             name: GROUP.to_owned(),
             kind: GroupKind::Cluster(Vec::new()),

@@ -1,7 +1,7 @@
 //! Changes the settings and users of running servers, one server after the other.
 //!
 //! Each change is saved with `CONFIG REWRITE` in the *working file*, the copy of the configuration that a server runs
-//! on. Changes that could lock clients out go first, and are verified as `lockout.rs` describes.
+//! on. Plain files are left to their owner. Changes that could lock clients out go first, and are verified as `lockout.rs` describes.
 
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
@@ -15,12 +15,14 @@ use cachewright_plan::{Group, ObservedNode, Update};
 use cachewright_servers::names::{DBFILENAME, PORT, TLS_PORT};
 
 use super::lockout::{guard, options_after_change, prove_or_undo};
+use super::sentinels::send_logins;
 use crate::Console;
 use crate::fleet::Fleet;
 use crate::fleet::command::{Words, with_password, words};
 use crate::fleet::disconnect::log_out;
 use crate::fleet::error::StepError;
-use crate::fleet::send::send_and_save_on;
+use crate::fleet::send::send_settings_on;
+use crate::host::Host;
 use crate::node::DeclaredNode;
 
 /// An update that a server has refused, and its reply.
@@ -43,28 +45,24 @@ pub(super) fn configure(
     updates: &[Update],
     console: &mut dyn Console,
 ) -> Result<(), StepError> {
+    // Our units restart the sentinels for a new login. They do not show theirs, so no plan has a step for this.
+    if group.has_plain_files && updates.iter().any(|update| update.affects_access && update.is_revocation()) {
+        send_logins(fleet, group)?;
+    }
     for (index, name) in names.iter().enumerate() {
         let changed = &names[..index];
-        let (node, host) = fleet.on_host(&group.name, name)?;
+        let node = fleet.declared(&group.name, name).ok_or_else(|| StepError::NotConnected(name.clone()))?;
+        let host = if group.has_plain_files { None } else { Some(fleet.on_host(&group.name, name)?.1) };
         if node.node.deployment.is_memcached() {
-            configure_memcached(fleet, group, name, updates)?;
+            configure_memcached(fleet, node, host, updates)?;
             continue;
         }
 
         // `CONFIG REWRITE` changes the working file. The next start must build it from the rendered files again.
-        node.renew_at_next_start(host)?;
+        host.map(|host| node.renew_at_next_start(host)).transpose()?;
         let refused = configure_server(fleet, node, name, updates, changed)?;
-
-        // Bring the files on the host in line with what the server has accepted.
-        let opens_tls_port = updates.iter().any(|update| changes_setting(update, TLS_PORT));
-        if refused.is_empty() && (reloads_certificates(updates) || opens_tls_port) {
-            node.record_certificates(host)?;
-        }
-        if updates.iter().any(|update| changes_setting(update, DBFILENAME))
-            && !refused.iter().any(|(update, _)| changes_setting(update, DBFILENAME))
-            && let Some(before) = fleet.observed(&group.name, name).and_then(ObservedNode::config)
-        {
-            node.rename_snapshot(host, before)?;
+        if let Some(host) = host {
+            update_files(fleet, node, host, updates, &refused)?;
         }
 
         let restarts = group.member(name).is_some_and(|member| !member.work.restart.is_empty());
@@ -86,22 +84,43 @@ pub(super) fn configure(
     Ok(())
 }
 
+/// Brings the files on the host in line with what the server has accepted.
+fn update_files(
+    fleet: &Fleet<'_>,
+    node: &DeclaredNode<'_>,
+    host: &dyn Host,
+    updates: &[Update],
+    refused: &[Refused<'_>],
+) -> Result<(), StepError> {
+    let opens_tls_port = updates.iter().any(|update| changes_setting(update, TLS_PORT));
+    if refused.is_empty() && (reloads_certificates(updates) || opens_tls_port) {
+        node.record_certificates(host)?;
+    }
+    if updates.iter().any(|update| changes_setting(update, DBFILENAME))
+        && !refused.iter().any(|(update, _)| changes_setting(update, DBFILENAME))
+        && let Some(before) =
+            fleet.observed(&node.node.group_dir(), &node.node.id().0).and_then(ObservedNode::config)
+    {
+        node.rename_snapshot(host, before)?;
+    }
+    Ok(())
+}
+
 fn configure_memcached(
     fleet: &Fleet<'_>,
-    group: &Group,
-    name: &str,
+    node: &DeclaredNode<'_>,
+    host: Option<&dyn Host>,
     updates: &[Update],
 ) -> Result<(), StepError> {
-    let (node, host) = fleet.on_host(&group.name, name)?;
-    let mut client = MemcachedClient::open(fleet.options(&group.name, name)?)?;
+    let options = fleet.options(&node.node.group_dir(), &node.node.id().0)?;
+    let mut client = MemcachedClient::open(options)?;
     for command in updates.iter().flat_map(|update| &update.commands) {
         client.command(&command.args.join(" "))?;
     }
     if reloads_certificates(updates) {
         // As on other servers, the next one only gets its turn if this one accepts a new connection.
-        let before = fleet.options(&group.name, name)?.clone();
-        MemcachedClient::open(&options_after_change(fleet, node, before, Listeners::default())?)?;
-        node.record_certificates(host)?;
+        MemcachedClient::open(&options_after_change(fleet, node, options.clone(), Listeners::default())?)?;
+        host.map(|host| node.record_certificates(host)).transpose()?;
     }
     Ok(())
 }
@@ -127,7 +146,7 @@ fn configure_server<'u>(
     let users: Vec<&str> = accepted.filter_map(|update| update.logged_out_user.as_deref()).collect();
     let commands = log_out(&mut client, &users)?;
     if !commands.is_empty() {
-        send_and_save_on(fleet, &mut client, &node.node.group_dir(), name, commands)?;
+        send_settings_on(fleet, &mut client, &node.node.group_dir(), name, commands)?;
     }
     Ok(refused)
 }
@@ -148,7 +167,7 @@ fn send_updates<'u>(
     }
     let mut refused = Vec::new();
     for (update, commands) in updates.iter().zip(batches) {
-        match send_and_save_on(fleet, client, &node.node.group_dir(), name, commands) {
+        match send_settings_on(fleet, client, &node.node.group_dir(), name, commands) {
             Err(StepError::Server(ClientError::Rejected(reply))) => refused.push((*update, reply)),
             result => result?,
         }

@@ -22,7 +22,7 @@ use crate::fleet::Fleet;
 use crate::fleet::command::{Words, words};
 use crate::fleet::error::{Client, Lockout, Refusal, StepError};
 use crate::fleet::logins::peer_logins;
-use crate::fleet::send::send_and_save_on;
+use crate::fleet::send::send_settings_on;
 use crate::node::DeclaredNode;
 use crate::node::acl::listed_rules;
 
@@ -126,7 +126,7 @@ pub(super) fn undo(
 ) -> Option<String> {
     let group = node.node.group_dir();
     // Only the proof counts: the undo may have a command that the server refuses, as it has refused the change.
-    let sent = send_and_save_on(fleet, client, &group, name, guard.undo.clone());
+    let sent = send_settings_on(fleet, client, &group, name, guard.undo.clone());
     let refusal = prove(fleet, node, fleet.options(&group, name).ok()?, &guard.peers).err()?;
     Some(match (sent, refusal) {
         (Err(error), _) => error.to_string(),

@@ -50,7 +50,7 @@ use self::slots::take_back::return_slots;
 use self::slots::{close_slots, move_slots};
 use self::snapshot::keep_snapshot;
 use self::start::{restart, start, start_accepting_loss};
-use self::switchover::switch_over;
+use self::switchover::{settle_old_primary, switch_over};
 use self::tls_switch::{stop_sentinels, switch_tls};
 use crate::Console;
 use crate::fleet::Fleet;
@@ -147,6 +147,9 @@ fn execute_on(
             leave_shard(fleet, group, name, &["CLUSTER", "REPLICATE", node_id(group, primary)?])
         }
         Operation::Replicate { primary } => replicate(fleet, group, name, primary),
+        Operation::SettleOldPrimary { primary } => {
+            settle_old_primary(fleet, group, &mut fleet.connect(&group.name, name)?, primary)
+        }
         Operation::SaveRole => send_and_save(fleet, &group.name, name, Vec::new()),
         Operation::ResetSentinel => reset_sentinel(fleet, group, name),
         Operation::Meet => meet(fleet, group, name),

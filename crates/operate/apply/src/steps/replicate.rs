@@ -7,7 +7,7 @@ use crate::fleet::Fleet;
 use crate::fleet::addresses::replication_address;
 use crate::fleet::command::words;
 use crate::fleet::error::StepError;
-use crate::fleet::send::{send_and_save, send_and_save_on};
+use crate::fleet::send::{send_and_save_on, send_settings_on};
 
 pub(super) fn set_priority(
     fleet: &Fleet<'_>,
@@ -15,8 +15,9 @@ pub(super) fn set_priority(
     name: &str,
     priority: u32,
 ) -> Result<(), StepError> {
-    send_and_save(
+    send_settings_on(
         fleet,
+        &mut fleet.client(&group.name, name)?,
         &group.name,
         name,
         vec![words(&["CONFIG", "SET", REPLICA_PRIORITY, &priority.to_string()])],

@@ -1,9 +1,11 @@
 //! Reconfigures sentinels with `SENTINEL` commands. `hello.rs` gives them a new primary without those.
 
+use cachewright_change::ServerCommand;
 use cachewright_change::running::monitor_commands;
 use cachewright_live::redis::RedisClient;
 use cachewright_model::{AnyNode, Server, Topology};
 use cachewright_plan::Group;
+use cachewright_servers::names::{AUTH_PASS, AUTH_USER};
 
 use crate::fleet::Fleet;
 use crate::fleet::addresses::replication_address;
@@ -32,18 +34,7 @@ pub(super) fn monitor(
     let (host, port) = replication_address(fleet, group, primary)?;
     let set = group.sentinel_group.clone().unwrap_or_default();
     // Build all commands first, because a missing secret must not leave the sentinels without any primary.
-    let mut jobs = Vec::new();
-    for node in watchers.iter().filter_map(|name| fleet.declared(&set, name)) {
-        let AnyNode { deployment: sentinels, server: Server { node: sentinel, .. } } = node.node;
-        if let Some(Topology::Sentinel { monitor, .. }) =
-            fleet.deployment(&group.name).map(|deployment| &deployment.topology)
-        {
-            let commands = monitor_commands(sentinels, sentinel, monitor, &host, &port);
-            let commands: Vec<Words> =
-                commands.iter().map(|command| with_password(node, command)).collect::<Result<_, _>>()?;
-            jobs.push((&sentinel.id.0, commands));
-        }
-    }
+    let jobs = commands_by_sentinel(fleet, group, watchers, [&host, &port], |_| true)?;
 
     for watcher in
         group.watchers.iter().filter(|watcher| watchers.contains(&watcher.name) && watcher.view.is_some())
@@ -59,6 +50,48 @@ pub(super) fn monitor(
         outcome = outcome.and(result.map(drop));
     }
     outcome
+}
+
+/// Gives the sentinels that monitor a deployment the login that the spec has for its servers.
+pub(super) fn send_logins(fleet: &Fleet<'_>, group: &Group) -> Result<(), StepError> {
+    let set = group.sentinel_group.clone().unwrap_or_default();
+    let monitoring = group.watchers.iter().filter(|watcher| watcher.view.is_some());
+    let watchers: Vec<String> = monitoring.map(|watcher| watcher.name.clone()).collect();
+    let is_login = |command: &ServerCommand| {
+        command.is(&["SENTINEL", "SET"])
+            && command.args.get(3).is_some_and(|option| option == AUTH_USER || option == AUTH_PASS)
+    };
+    // The address is only in `SENTINEL MONITOR`, which is not sent.
+    for (name, commands) in commands_by_sentinel(fleet, group, &watchers, ["", ""], is_login)? {
+        fleet.client(&set, name)?.pipeline(commands)?;
+    }
+    Ok(())
+}
+
+/// For each of `watchers`, the wanted ones of the commands that make it monitor the primary at this host and port.
+fn commands_by_sentinel<'w>(
+    fleet: &Fleet<'_>,
+    group: &Group,
+    watchers: &'w [String],
+    [host, port]: [&str; 2],
+    is_wanted: impl Fn(&ServerCommand) -> bool,
+) -> Result<Vec<(&'w str, Vec<Words>)>, StepError> {
+    let mut jobs = Vec::new();
+    let topology = fleet.deployment(&group.name).map(|deployment| &deployment.topology);
+    let (Some(set), Some(Topology::Sentinel { monitor, .. })) = (&group.sentinel_group, topology) else {
+        return Ok(jobs);
+    };
+    for name in watchers {
+        let Some(node) = fleet.declared(set, name) else { continue };
+        let AnyNode { deployment: sentinels, server: Server { node: sentinel, .. } } = node.node;
+        let commands = monitor_commands(sentinels, sentinel, monitor, host, port);
+        let wanted = commands.iter().filter(|command| is_wanted(command));
+        jobs.push((
+            name.as_str(),
+            wanted.map(|command| with_password(node, command)).collect::<Result<_, _>>()?,
+        ));
+    }
+    Ok(jobs)
 }
 
 pub(super) fn reset_sentinel(fleet: &Fleet<'_>, group: &Group, name: &str) -> Result<(), StepError> {

@@ -241,7 +241,20 @@ fn hand_over(
         // Its clients now have to go back. If it is down or frozen, they notice.
         let _ = target.pipeline(kill_clients());
     }
-    Err(refusal.map_or_else(|| StepError::SwitchoverAborted(to.to_owned()), StepError::from))
+    if let Some(error) = refusal {
+        return Err(error.into());
+    }
+    // Once the target has caught up, the primary becomes its replica. An abort after that gives it a new replication ID.
+    let history = group.member(from).map(|member| &member.data.history);
+    let has_new_id = old
+        .replication()
+        .is_ok_and(|now| history.is_some_and(|before| before.first() != now.history.first()));
+    // A target that has stopped answering is no matter of the firewall.
+    Err(if has_new_id && target.replication().is_ok_and(|state| !state.is_primary()) {
+        StepError::TargetUnreachable { from: from.to_owned(), to: to.to_owned() }
+    } else {
+        StepError::SwitchoverAborted(to.to_owned())
+    })
 }
 
 /// Switches roles with a primary outside the spec. `FAILOVER` would need it to reach the replica and log in there,
@@ -274,7 +287,7 @@ fn take_over(
 /// Lets a demoted primary outside the spec follow its successor `to`, or else makes it stop trying. Without a login,
 /// it would reconnect thousands of times a second (Redis 7.0 to 7.4, Valkey 8.1). And in a full sync, it would drop its
 /// keys for a snapshot that its version may be unable to load.
-fn settle_old_primary(
+pub(super) fn settle_old_primary(
     fleet: &Fleet<'_>,
     group: &Group,
     old: &mut RedisClient,

@@ -230,12 +230,12 @@ impl Planner<'_> {
 
     /// Gives shards their initial primary back, until no host or zone has more primaries than any has in the spec.
     ///
-    /// Roles are otherwise left to the cluster, so this only happens in a run that removes nodes or moves slots. It comes
-    /// before those steps, so that a run after an interruption still finds it due.
+    /// Roles are otherwise left to the cluster, so this only happens if they break `survives`, or in a run that removes
+    /// nodes or moves slots. It comes before those steps, so that a run after an interruption still finds it due.
     fn spread_primaries(&mut self, targets: &mut [TargetShard]) {
         let mut nodes = self.group().members.iter().filter(|member| member.cluster.is_some());
         let removes_nodes = nodes.any(|member| !member.is_declared && !member.is_untrusted());
-        if !removes_nodes && self.next_move(targets).is_none() {
+        if !removes_nodes && !self.group().breaks_survives() && self.next_move(targets).is_none() {
             return;
         }
         let domains: [FailureDomain; 2] =

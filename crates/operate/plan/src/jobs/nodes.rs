@@ -122,7 +122,11 @@ impl Planner<'_> {
         let mut batches: Vec<(Vec<Update>, Vec<String>)> = Vec::new();
         let mut members = self.members(|member| member.is_selected && !member.work.updates.is_empty());
         for member in &mut members {
-            member.work.updates.retain(|update| update.stage == self.stage);
+            // A switch to or from TLS stops the sentinels, and the ports only change together with it.
+            let skips_listeners = *self.goal == Goal::WithoutHosts && member.work.tls_switch.is_some();
+            member.work.updates.retain(|update| {
+                update.stage == self.stage && !(skips_listeners && update.changes_listeners())
+            });
         }
         // If an update locks everyone out, `apply` stops at the first server. That should not be a primary.
         if members.iter().any(|member| member.work.changes_access()) {

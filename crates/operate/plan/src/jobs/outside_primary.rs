@@ -20,6 +20,14 @@ impl Group {
         is_foreign && self.watchers.is_empty() && !self.is_cluster()
     }
 
+    /// The primary of a replicated deployment, or the only server of a standalone one.
+    pub fn sole_primary(&self) -> Option<&Member> {
+        match &self.members[..] {
+            [only] if self.kind == GroupKind::Standalone => only.is_primary().then_some(only),
+            _ => self.primary(),
+        }
+    }
+
     /// The replica that takes over in a cut-over, and the outside primary that it is connected to.
     pub(crate) fn cut_over_pair(&self) -> Option<(&Member, &Member)> {
         if self.replica_of.is_some() || self.primary().is_some_and(|primary| primary.is_declared) {
@@ -38,12 +46,12 @@ impl Group {
 impl Planner<'_> {
     /// Whether this run may cut over. `failover` does not, and neither does a run for only some nodes.
     pub(crate) fn may_cut_over(&self) -> bool {
-        matches!(self.goal, Goal::Everything | Goal::Topology) && self.group().is_fully_selected()
+        matches!(self.goal, Goal::Everything | Goal::WithoutHosts) && self.group().is_fully_selected()
     }
 
     /// Points the running servers at the primary that `replica-of` names. Stopped ones follow once they run.
     pub(crate) fn follow_outside_primary(&mut self, primary: &str) {
-        if !matches!(self.goal, Goal::Everything | Goal::Topology) {
+        if !matches!(self.goal, Goal::Everything | Goal::WithoutHosts) {
             return;
         }
         let is_stray = |member: &Member| {
@@ -63,6 +71,13 @@ impl Planner<'_> {
             }
         }
         self.add(self.names(|member| member.has_unsaved_role && !member.is_absent), Operation::SaveRole);
+    }
+
+    /// Takes the last step of a cut-over that was interrupted right after the promotion.
+    pub(crate) fn settle_stray_primary(&mut self) {
+        if let Some(primary) = self.group().sole_primary().map(|primary| primary.name.clone()) {
+            self.add(self.group().stray_primary.clone(), Operation::SettleOldPrimary { primary });
+        }
     }
 
     /// Prepares the cut-over, and adds it unless it is a switchover. Those are planned as for any primary that leaves

@@ -8,6 +8,11 @@ impl Planner<'_> {
     /// Logins and TLS between servers and sentinels must change on all of them in one run. A node that is left out would
     /// be locked out, or lock out the others.
     pub(crate) fn refuse_partial_changes(&mut self) {
+        self.refuse_partial_login_changes();
+        self.each_even_unselected(Self::refuse_partial_switch);
+    }
+
+    pub(crate) fn refuse_partial_login_changes(&mut self) {
         if self.groups().iter().any(may_change_internal_login) {
             self.each_even_unselected(|planner| {
                 let left_out =
@@ -21,7 +26,6 @@ impl Planner<'_> {
                 planner.block_all(planner.names(|member| member.is_absent), Blocker::AbsentDuringLoginChange);
             });
         }
-        self.each_even_unselected(Self::refuse_partial_switch);
     }
 
     /// Reports all blockers of the members, not only the first.
@@ -86,7 +90,8 @@ impl Planner<'_> {
 /// Whether a selected member gets a new login for its peers. Any restart of a sentinel may give it one.
 fn may_change_internal_login(group: &Group) -> bool {
     group.members.iter().filter(|member| member.is_selected).any(|member| {
-        let restarts_sentinel = group.kind == GroupKind::Sentinels && !member.work.restart.is_empty();
+        let restarts_sentinel =
+            group.kind == GroupKind::Sentinels && !group.has_plain_files && !member.work.restart.is_empty();
         member.work.changes_internal_login() || restarts_sentinel
     })
 }

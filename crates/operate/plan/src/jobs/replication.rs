@@ -102,7 +102,7 @@ impl Planner<'_> {
 
     /// Makes a primary of each server that the spec has standalone, as after the deployment has lost its replicas.
     fn end_replication(&mut self) -> Result<(), Unpredictable> {
-        if !matches!(self.goal, Goal::Everything | Goal::Topology) {
+        if !matches!(self.goal, Goal::Everything | Goal::WithoutHosts) {
             return Ok(());
         }
         self.finish_swap()?;

@@ -199,7 +199,9 @@ impl Planner<'_> {
         let is_requested = matches!(self.goal, Goal::Failover { .. });
 
         let mut risks = Vec::new();
-        if *self.goal == Goal::Everything || (*self.goal == Goal::Topology && self.group().is_outside(from)) {
+        if *self.goal == Goal::Everything
+            || (*self.goal == Goal::WithoutHosts && self.group().is_outside(from))
+        {
             risks.extend(primary.work.handover_risks.get(to).cloned().unwrap_or_default());
         }
         // With `Goal::Everything`, the restarts of the migration already have this risk.

@@ -33,7 +33,7 @@ impl Planner<'_> {
         match self.goal {
             Goal::Failover { to, .. } => return group.replicas_of(name).any(|replica| replica.name == *to),
             Goal::Vacate { .. } | Goal::Promote { .. } => return false,
-            Goal::Everything | Goal::Topology => {}
+            Goal::Everything | Goal::WithoutHosts => {}
         }
         let states = group.running().filter_map(|member| member.cluster.as_ref());
         let mut open_slots = states.flat_map(|state| &state.open_slots);

@@ -25,7 +25,7 @@ fn all_manual_steps_are_reported_unless_only_roles_may_change() {
     group.members[0].work.blockers.push(Blocker::ClusterMode);
     group.members[2].work.blockers.push(Blocker::UnmanagedProcess);
     assert_eq!(outline(&group), ["manual a", "manual c"]);
-    assert_eq!(plan(&[group], &Goal::Topology), []);
+    assert_eq!(plan(&[group], &Goal::WithoutHosts), []);
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn a_server_that_hides_its_state_is_waited_for() {
 fn a_stopped_server_is_waited_for_if_it_may_not_be_started() {
     let mut group = replicated();
     group.members[2].status = Status::Stopped;
-    assert_eq!(lines(&plan(&[group], &Goal::Topology)), ["wait c"]);
+    assert_eq!(lines(&plan(&[group], &Goal::WithoutHosts)), ["wait c"]);
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn an_ordinary_priority_is_only_set_on_a_selected_node() {
     group.members[1..].iter_mut().for_each(|member| member.priority = 50);
     group.members[1].is_selected = false;
     assert_eq!(outline(&group), ["set-priority c"]);
-    assert_eq!(plan(&[group], &Goal::Topology), []);
+    assert_eq!(plan(&[group], &Goal::WithoutHosts), []);
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn a_primary_that_leaves_the_spec_hands_over_its_role_first() {
     let mut group = replicated();
     undeclare(&mut group.members[0]);
     assert_eq!(outline(&group), ["switch-over b !downtime", "remove a !removal"]);
-    assert_eq!(lines(&plan(&[group.clone()], &Goal::Topology)), ["switch-over b !downtime"]);
+    assert_eq!(lines(&plan(&[group.clone()], &Goal::WithoutHosts)), ["switch-over b !downtime"]);
     group.members[1..].iter_mut().for_each(|member| member.wanted_priority = 0);
     assert_eq!(first_operation(&watched(group)), Operation::Manual(Blocker::NoSuccessor));
 }

@@ -111,7 +111,7 @@ fn a_shard_that_leaves_gives_away_its_slots_and_its_replica_is_forgotten_first()
         ["move-slots a", "remove b !removal", "remove c !removal", "forget c", "forget b"]
     );
     // Without ssh they keep running, so leaving the cluster is the risk.
-    let without_ssh = lines(&plan(&[group], &Goal::Topology));
+    let without_ssh = lines(&plan(&[group], &Goal::WithoutHosts));
     assert_eq!(without_ssh, ["move-slots a", "forget c !removal", "forget b !removal"]);
 }
 

@@ -198,8 +198,8 @@ impl Work {
             (NodeKind::Server, CLUSTER_ANNOUNCE_BUS_PORT) if commands.is_empty() => {
                 return self.restart.push(RestartReason::Links);
             }
-            // A sentinel reports only some of its settings, and has no clients to lose.
-            (NodeKind::Sentinel, _) => true,
+            // A sentinel reports only some of its settings, and has no clients to lose. So our units restart it.
+            (NodeKind::Sentinel, _) if !node.platform().has_plain_files() => true,
             // The server refuses more clients than its limit of open files allows, and only a restart raises that.
             (_, MAXCLIENTS) if circumstances.lacks_open_files => true,
             _ => commands.is_empty(),

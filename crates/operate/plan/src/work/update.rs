@@ -11,6 +11,7 @@ use cachewright_model::{AnyNode, Model, NodeKind};
 use cachewright_servers::catalog::{Release, Target, VersionRange};
 use cachewright_servers::names::{
     APPENDONLY, BIND, BIND_SOURCE_ADDR, MAXCLIENTS, MIN_REPLICAS_TO_WRITE, PROTECTED_MODE, REQUIREPASS, SAVE,
+    SENTINEL_PASS, SENTINEL_USER,
 };
 
 use super::access::{
@@ -71,12 +72,20 @@ impl Work {
         let setting = setting_name(subject);
         let value = match &change.wanted {
             ComparedValue::Setting { .. } if !setting.is_empty() => Some(change.wanted.to_string()),
+            wanted
+                if matches!(subject, Subject::Watch { .. })
+                    && !wanted.is_secret()
+                    && *wanted != ComparedValue::Absent =>
+            {
+                Some(wanted.to_string())
+            }
             _ if *subject == Subject::Certificate => change.note.clone(),
             _ => None,
         };
         let is_internal_user = is_internal_user(model, node, subject);
-        let is_internal_login =
-            is_internal_user || setting == REQUIREPASS || REPLICATION_LOGIN.contains(&setting);
+        let is_internal_login = is_internal_user
+            || [REQUIREPASS, SENTINEL_USER, SENTINEL_PASS].contains(&setting)
+            || REPLICATION_LOGIN.contains(&setting);
         let update = Update {
             subject: subject.clone(),
             value,
@@ -167,11 +176,18 @@ fn precedes_restart(
     reasons: &[RestartReason],
 ) -> bool {
     // Nothing waits for a memcached, and it comes back empty anyway.
-    if node.kind() != NodeKind::Server {
+    if node.kind() == NodeKind::Memcached {
         return false;
     }
     let setting = setting_name(&change.subject);
     let stage = stage(change);
+    // Plain files have no previous files to go back to. And their sentinels get a new login when the old one is revoked,
+    // which must be before a restarted server refuses it.
+    if node.platform().has_plain_files()
+        && (node.kind() == NodeKind::Sentinel || (stage == Stage::Revoke && is_internal_login))
+    {
+        return true;
+    }
     let is_new_login =
         stage == Stage::Grant && (change.live == ComparedValue::Absent || change.wanted.is_secret());
 
@@ -306,7 +322,7 @@ impl Update {
         self.stage == Stage::Grant
     }
 
-    pub(crate) fn is_revocation(&self) -> bool {
+    pub fn is_revocation(&self) -> bool {
         self.stage == Stage::Revoke
     }
 }
