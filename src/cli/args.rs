@@ -214,7 +214,8 @@ fn parse_leniently(args: &[OsString]) -> clap::ArgMatches {
 ///
 /// Only the syntax decides, because a committed file with the name of a deployment must not replace the spec.
 fn looks_like_file(path: &Path) -> bool {
-    is_spec_name(path) || ["/", "./", "../"].iter().any(|start| path.to_string_lossy().starts_with(start))
+    let text = path.to_string_lossy();
+    is_spec_name(path) || text.ends_with('/') || matches!(text.split('/').next(), Some("" | "." | ".."))
 }
 
 /// Whether the command needs [`DEFAULT_SPEC`], and that does not exist.

@@ -81,7 +81,8 @@ impl<'a> Project<'a> {
     #[track_caller]
     pub(super) fn start(&mut self) {
         let printed = self.run("cachewright render -o out --with-secrets", 0);
-        for command in printed.lines().filter_map(|line| line.strip_prefix("  ")) {
+        let next = printed.lines().skip_while(|line| !line.starts_with("next:"));
+        for command in next.filter_map(|line| line.strip_prefix("  ")) {
             if command.contains("bootstrap.sh") {
                 self.run(command, 0);
             } else {

@@ -105,7 +105,13 @@ fn sixteen_differences_on_a_hundred_nodes_fit_on_a_screen() {
             .unwrap();
     }
     let mut project = Project::new(Servers::get(Engine::Redis, "7.4"), &keys);
-    project.start();
+    project.run("cachewright render -o out --with-secrets", 0);
+    for (index, port) in ports.iter().enumerate() {
+        let deployment = if index < 10 { "cache".to_owned() } else { format!("cache{}", index / 10) };
+        project
+            .spawn(&format!("cd out/{deployment}/127.0.0.1-{} && redis-server ./redis.conf", port.number()));
+    }
+    project.wait_for("cachewright drift");
     let edits = [
         "timeout 5",
         "hz 20",
@@ -212,7 +218,7 @@ fn a_disabled_command_that_still_works_is_drift() {
     let port = Port::reserve();
     let mut project = Project::new(Servers::get(Engine::Redis, "7.4"), &format!("port = {}", port.number()));
     project.start();
-    project.run("echo 'config.rename-command = [[\"FLUSHALL\", \"\"]]' >>cachewright.toml", 0);
+    project.run("echo 'config.rename-command = [\"FLUSHALL \\\"\\\"\"]' >>cachewright.toml", 0);
     assert!(project.run("cachewright drift", 1).contains("still has FLUSHALL"));
     project.crash();
     project.start();

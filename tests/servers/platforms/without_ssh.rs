@@ -15,6 +15,7 @@ pub(super) fn sentinel_set(ports: &[Port], version: &str) -> String {
         "topology = 'sentinel'\ninitial-primary = '127.0.0.1:{}'\nreplicas = {}\n\
          sentinel = {{ set = 'main', quorum = 2, down-after-milliseconds = 5000 }}\n\
          replication = {{ user = 'replica', password.env = 'OTHER' }}\n\
+         observer = {{ user = 'observer', password.env = 'OTHER' }}\n\
          users.admin = {{ password.env = 'OTHER', rules = '~* &* +@all' }}\n\
          users.app = {{ password.env = 'PW', rules = '~* +@all -@admin' }}\n\
          config = {{ repl-diskless-sync-delay = 0, maxmemory = '64mb' }}\n\
@@ -74,7 +75,7 @@ fn live_changes_leave_the_file_alone_and_name_the_restart() {
 #[ignore = "needs servers: run scripts/test"]
 fn a_new_memory_limit_keeps_the_items_of_memcached() {
     let reserved = Port::reserve();
-    let keys = format!("port = {}\nconfig.memory-limit = 64", reserved.number());
+    let keys = format!("port = {}\nconfig.memory-limit = 64\nconfig.user = 'nobody'", reserved.number());
     let mut project = Project::new(Servers::by_engine(Engine::Memcached).last().unwrap(), &keys);
     project.start();
     project.run("sed -i 's/= 64/= 128/' cachewright.toml; cachewright drift", 1);

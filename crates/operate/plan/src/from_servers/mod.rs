@@ -479,9 +479,14 @@ impl<'m> ObservedNode<'m> {
             Some(reported) => reported,
             None => self.on_host.as_ref()?.other_data_dir.as_ref()?,
         };
-        let wanted = NodeLayout::new(model, node).data_dir?;
+        let wanted = if node.platform().has_plain_files() {
+            node.directives()?.text(DIR)?.to_owned()
+        } else {
+            NodeLayout::new(model, node).data_dir?
+        };
         // A plain file may have a relative path, which says nothing.
-        (current.starts_with('/') && Path::new(&current) != Path::new(&wanted)).then(|| current.to_owned())
+        (current.starts_with('/') && wanted.starts_with('/') && Path::new(&current) != Path::new(&wanted))
+            .then(|| current.to_owned())
     }
 
     /// Whether it is someone else's server that leaves nothing behind in its directory, such as the empty one that an
