@@ -2,7 +2,7 @@
 # Installs a plain file of Redis, Valkey or Sentinel, and keeps the roles that the server has saved in the old one. A copy
 # would bring the first roles back after a failover, and lose writes. This script is part of cachewright.
 #
-#   keep-roles.sh RENDERED INSTALLED    run it while the server is stopped, as the owner of INSTALLED
+#   keep-roles.sh RENDERED INSTALLED    run it as the owner of INSTALLED, and not during a failover
 #
 # Exit codes: 0 installed · 1 nothing was changed · 2 wrong usage
 

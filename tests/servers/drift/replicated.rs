@@ -227,7 +227,7 @@ fn plan_and_apply_without_ssh_name_the_drift_that_they_leave() {
     let [plan, apply, json] = [&["plan"][..], &["apply"], &["plan", "--format=json"]].map(run);
     assert_eq!([plan.code, apply.code, json.code], [Some(1); 3]);
     insta::assert_snapshot!(apply.out, @r"
-    `--no-ssh` leaves these differences, because it changes only roles, cluster members and slots:
+    `--no-ssh` leaves these differences, because it installs no file and restarts no server:
     set (server → spec)
       b
         hz  20 → 10  live

@@ -97,7 +97,7 @@ fn a_loading_server_is_not_reported_as_clean() {
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
-fn the_first_sync_of_a_replica_is_not_an_error() {
+fn the_first_sync_of_a_replica_is_drift_until_it_ends() {
     for server in Servers::redis_and_valkey() {
         let engine = server.engine.name();
         let ports = Port::reserve_range(2, false);
@@ -123,15 +123,14 @@ fn the_first_sync_of_a_replica_is_not_an_error() {
         let role: Vec<&String> = reported.iter().filter(|line| line.contains(" role: ")).collect();
         assert!(
             role.len() == 1
-                && role[0].starts_with("set/b: expected role")
+                && role[0].starts_with("set/b: changed role")
                 && role[0].contains("sync in progress"),
             "{server}: {reported:?}"
         );
     }
 }
 
-/// A link that is down is an expected change right after the replica starts, and drift later. It must never be reported
-/// as a sync in progress.
+/// A link that is down must never be reported as a sync in progress.
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn a_replica_that_cannot_log_in_is_not_said_to_sync() {

@@ -97,7 +97,7 @@ fn the_playbook_rolls_out_a_restart_after_a_failover_as_root() {
         "server": { "username": "app", "password": fleet.run("echo $APP_PASSWORD") },
     }));
     // A live setting, `appendonly`, a restart, and new passwords for all but the clients of the set.
-    let cache = "REDISCLI_AUTH=$CACHE_PASSWORD redis-cli -h h4";
+    let cache = format!("REDISCLI_AUTH=$CACHE_PASSWORD redis-cli -h {}", fleet.control().address);
     fleet.run(&format!("{cache} SET kept 1"));
     let before = (fleet.starts("redis-sentinel memcached"), fleet.starts("redis-server"));
     fleet.run(

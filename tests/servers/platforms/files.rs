@@ -96,7 +96,10 @@ impl<'a> Project<'a> {
     #[track_caller]
     fn assert_drift(&self, arguments: &str, difference: &str) -> String {
         let report = self.run(&format!("cachewright drift {arguments}"), 1);
-        assert!(report.contains(difference) && report.ends_with("1 difference on 1 node\n"), "{report}");
+        assert!(
+            report.contains(difference) && report.lines().last().unwrap().contains("1 difference on 1 node"),
+            "{report}"
+        );
         report
     }
 }

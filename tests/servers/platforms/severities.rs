@@ -20,6 +20,9 @@ const EDITS: &[(&[usize], &str)] = &[
     (&[1], "ACL SETUSER guest on nopass '~*' +@read"),
     (&[1], "ACL SETUSER guest on '>a-password' '~*' +@read"),
     (&[2], "ACL SETUSER guest off nopass '~*' +@all"),
+    (&[0], "ACL SETUSER app '+config|get'"),
+    (&[0], "ACL SETUSER app -@write"),
+    (&[0], "ACL SETUSER app resetpass '>another'"),
     (&[0], "CONFIG SET min-replicas-to-write 3"),
     (&[1], "CONFIG SET min-replicas-to-write 0"),
     (&[0], "CONFIG SET maxmemory 1"),
@@ -71,7 +74,10 @@ fn experiments_agree_with_the_severities_of_random_edits() {
                 &format!("REDISCLI_AUTH=guess cli -e -p {port} --user {user} DBSIZE 2>&1 | grep -x '[0-9]*'"),
             )
         });
-        let takes_writes = succeeds(&project, &format!("{} SET key value", cli(0)));
+        let takes_writes = succeeds(
+            &project,
+            &format!("REDISCLI_AUTH=$PW cli -e --user app -p {} SET key value 2>&1 | grep -x OK", ports[0]),
+        );
         project.running.remove(0);
         let is_promoted = format!("{{ {} ROLE; {} ROLE; }} | grep -x master", cli(1), cli(2));
         let fails_over =

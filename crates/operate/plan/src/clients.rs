@@ -13,8 +13,8 @@ const UNANNOUNCED_SWITCHOVER: &str =
     "clients lose their connections, and then get `READONLY` from the old primary";
 const MANUAL_FAILOVER: &str = "without Sentinel, you must point your clients to the new primary yourself. They lose \
                                their connections, and then get `READONLY` from the old primary";
-const SERVICE_STAYS: &str = "the Service still leads to the first pod, so its clients get `READONLY` until that pod is the \
-                             primary again. With Sentinel, clients follow a switchover";
+const SERVICE_STAYS: &str = "the Service still leads to the first pod, so its clients get `READONLY` until that pod takes \
+                             its role back, after ten seconds in sync";
 const NOT_SAVED: &str = "this leaves the files alone: install the new ones, or a restart undoes the change";
 const CUT_OVER: &str = "then point the clients to the new primary, stop the old one, and roll out the new files. A \
                         server that starts on an old plain file, or with old files and an empty disk, replaces its keys \

@@ -117,9 +117,9 @@ impl Fixture {
                 Hazard::new(None, "clients that use it may lose their login or permissions").for_user("app"),
             ),
             span: span_of("[redis.sessions.users.app]"),
-            note: Some("it may also run flushall".to_owned()),
+            note: Some("anyone who can connect can log in without a password as `app`".to_owned()),
             severity: Severity::Open,
-            ..setting("", ChangeClass::Changed, rules, &format!("{rules} +flushall"))
+            ..setting("", ChangeClass::Changed, rules, &format!("nopass {rules} +flushall"))
         };
         let secret = Change {
             wanted: ComparedValue::Secret,

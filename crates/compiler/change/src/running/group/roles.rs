@@ -331,7 +331,7 @@ pub(super) fn explain_link(
     Some(match set.role(name)?.link()? {
         Link::Syncing => Change { live: State::Syncing(primary_name).into(), ..difference }
             .action(wait())
-            .note("the replica is still copying the data of its primary"),
+            .note("its primary has the only complete copy of the keys"),
         Link::Down if replica.reported.observed.is_connecting() => difference
             .action(wait())
             .note("the replica has just started, and has not connected to its primary yet"),

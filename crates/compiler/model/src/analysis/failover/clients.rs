@@ -60,7 +60,12 @@ fn worst_change(name: &str, old: &User, new: &User, access: &AccessDifference) -
     let lost_basic_command = BASIC_COMMANDS
         .into_iter()
         .find(|command| old.permissions().allows(command, None) && !new.permissions().allows(command, None));
-    let has_same_password = old.passwords.iter().any(|password| new.passwords.contains(password));
+    let has_same_password = old.passwords.iter().any(|password| {
+        // A running server only shows the hash, and a spec may only have the reference.
+        new.passwords
+            .iter()
+            .any(|other| other == password || (other.hash.is_some() && other.hash == password.hash))
+    });
     let (effect, problem) = if !new.can_log_in() {
         (Effect::Stops, "cannot log in")
     } else if !new.permissions().nopass && !has_same_password {
