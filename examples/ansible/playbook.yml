@@ -111,7 +111,7 @@
     - name: Switch over, if it is the primary
       when: "'sessions' in group_names"
       delegate_to: localhost
-      ansible.builtin.command: { cmd: "cachewright failover @{{ ansible_host }} --yes", chdir: "{{ playbook_dir }}" }
+      ansible.builtin.command: { cmd: "cachewright failover @{{ inventory_hostname | basename }} --yes", chdir: "{{ playbook_dir }}" }
       changed_when: true
 
     - name: Restart it on its new file

@@ -35,6 +35,11 @@ impl Fleet {
             {
                 text = text.replace(example, &host.address);
             }
+            // A cache that saves nothing would also get another `dbfilename` with `appendonly`, and have to restart.
+            text = text.replace(
+                "config.requirepass.env = \"CACHE",
+                "config.save = \"3600 1\"\nconfig.requirepass.env = \"CACHE",
+            );
             control.write(&format!("/root/{name}"), &text);
         }
         control.install_program(Path::new(BINARY));
