@@ -1,9 +1,10 @@
-//! `cachewright drift` of 64 real servers against a baseline that sends the same requests with the redis crate
-//! alone, on loopback and with 20 ms of added latency. Interleaved, median of nine.
+//! `cachewright drift` of real servers against a baseline that sends the same requests with the redis crate alone, on
+//! loopback and with 20 ms of added latency, and against the asyncio scripts of drift_peer.py. Interleaved, median of nine.
 //! docs/performance.md has the numbers.
 //!
 //!     cargo bench --bench drift                      # redis-server of the PATH
 //!     SERVER=/path/to/redis-server VERSION=7.0 cargo bench --bench drift
+//!     COUNT=1000 CACHEWRIGHT=target/release/cachewright cargo bench --bench drift
 
 // Benchmarks print, and panic on errors.
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
@@ -14,6 +15,7 @@ use std::net::{TcpListener, TcpStream};
 use std::ops::Range;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -21,7 +23,10 @@ use cachewright_live::Request;
 use cachewright_model::hidden_directives;
 use cachewright_servers::catalog::{Build, Engine, Modules, Target};
 
-const SERVERS: u16 = 64;
+static SERVERS: LazyLock<u16> =
+    LazyLock::new(|| std::env::var("COUNT").map_or(64, |count| count.parse().unwrap()));
+/// The delaying proxies need threads for each server.
+const MAX_PROXIES: u16 = 64;
 /// How often each command runs. The median time is reported.
 const ROUNDS: usize = 9;
 
@@ -45,17 +50,22 @@ fn run_all() {
     fs::write(&spec, spec_text(first_port, &version, dir.path())).unwrap();
     let _fleet = start_servers(&server, &spec, dir.path());
     wait_for_ports(first_port);
-    println!("{:<10} {:>8} {:>8} {:>6} {:>12}", "between", "floor", "drift", "ratio", "CPU a node");
-    measure_and_print("loopback", &version, first_port, &[], &spec);
-    let (proxy_port, via) = start_proxies(first_port);
-    measure_and_print("20 ms", &version, proxy_port, &via, &spec);
-    println!("\nTimes in ms of {SERVERS} servers, median of {ROUNDS}; CPU of the whole process in ms.");
+    println!("{:<20} {:>8} {:>8} {:>6} {:>12}", "peer", "peer", "drift", "ratio", "CPU a node");
+    measure_and_print("redis crate", &mut floor(first_port, &version), &[], &spec);
+    for client in ["redis-py", "streams"] {
+        measure_and_print(&format!("asyncio, {client}"), &mut asyncio_script(client, first_port), &[], &spec);
+    }
+    if *SERVERS <= MAX_PROXIES {
+        let (proxy_port, via) = start_proxies(first_port);
+        measure_and_print("redis crate, 20 ms", &mut floor(proxy_port, &version), &via, &spec);
+    }
+    println!("\nTimes in ms of {} servers, median of {ROUNDS}; CPU of the whole process in ms.", *SERVERS);
 }
 
 /// The first of [`SERVERS`] consecutive free ports. `candidates` should be below the range that the system uses for
 /// outgoing connections.
 fn free_port_range(candidates: Range<u16>) -> u16 {
-    candidates.step_by(100).find(|first_port| (*first_port..first_port + SERVERS).all(is_free)).unwrap()
+    candidates.step_by(100).find(|first_port| (*first_port..first_port + *SERVERS).all(is_free)).unwrap()
 }
 
 fn is_free(port: u16) -> bool {
@@ -63,12 +73,12 @@ fn is_free(port: u16) -> bool {
 }
 
 fn spec_text(first_port: u16, version: &str, dir: &Path) -> String {
-    let hosts = vec!["\"a\""; usize::from(SERVERS)].join(", ");
+    let hosts = vec!["\"a\""; usize::from(*SERVERS)].join(", ");
     format!(
         "format = 1\nname = \"bench\"\n[hosts]\na = {{ address = \"127.0.0.1\" }}\n\
          [redis.fleet]\nversion = \"{version}\"\ntopology = \"standalone\"\nhosts = [{hosts}]\nport = {first_port}\n\
          build = {{ tls = false, defrag = false, systemd = false }}\ndata-dir = \"{}\"\n\
-         [redis.fleet.config]\nmaxmemory = \"64mb\"\nmaxclients = 100\n",
+         [redis.fleet.config]\nmaxmemory = \"64mb\"\nmaxmemory-policy = \"allkeys-lru\"\nmaxclients = 100\nhz = 1\n",
         dir.join("data").display()
     )
 }
@@ -104,7 +114,7 @@ fn start_servers(server: &str, spec: &Path, dir: &Path) -> Fleet {
 
 fn wait_for_ports(first_port: u16) {
     let deadline = Instant::now() + Duration::from_secs(30);
-    for port in first_port..first_port + SERVERS {
+    for port in first_port..first_port + *SERVERS {
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
             assert!(Instant::now() < deadline, "port {port} does not answer");
             thread::sleep(Duration::from_millis(5));
@@ -113,18 +123,35 @@ fn wait_for_ports(first_port: u16) {
 }
 
 fn cachewright() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_cachewright"))
+    Command::new(std::env::var_os("CACHEWRIGHT").unwrap_or(env!("CARGO_BIN_EXE_cachewright").into()))
 }
 
-/// Alternately times the baseline and `drift`, and prints one row of results. The baseline connects to the ports from
-/// `first_port` on.
-fn measure_and_print(network: &str, version: &str, first_port: u16, via: &[String], spec: &Path) {
+/// The baseline, for the ports from `first_port` on.
+fn floor(first_port: u16, version: &str) -> Command {
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    command.arg("--floor").arg(first_port.to_string()).arg(version);
+    command
+}
+
+/// Needs the Python of `scripts/fetch`, which has redis-py and hiredis.
+fn asyncio_script(client: &str, first_port: u16) -> Command {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut command = Command::new(root.join(".tools/python/bin/python3"));
+    command.arg(root.join("benches/drift_peer.py")).args([
+        client,
+        &first_port.to_string(),
+        &SERVERS.to_string(),
+    ]);
+    command
+}
+
+/// Alternately times a peer and `drift`, and prints one row of results.
+fn measure_and_print(name: &str, peer: &mut Command, via: &[String], spec: &Path) {
     let mut baselines = Vec::new();
     let mut drifts = Vec::new();
     let mut cpu = Vec::new();
     for _ in 0..ROUNDS {
-        let mut command = Command::new(std::env::current_exe().unwrap());
-        baselines.push(timed(command.arg("--floor").arg(first_port.to_string()).arg(version)).0);
+        baselines.push(timed(peer).0);
         let mut command = cachewright();
         command.arg("drift").arg(spec).args(via.iter().flat_map(|via| ["--via", via]));
         let (elapsed, cpu_time) = timed(&mut command);
@@ -134,11 +161,11 @@ fn measure_and_print(network: &str, version: &str, first_port: u16, via: &[Strin
     let baseline = median(baselines);
     let drift = median(drifts);
     println!(
-        "{network:<10} {:>8.1} {:>8.1} {:>6.2} {:>12.2}",
+        "{name:<20} {:>8.1} {:>8.1} {:>6.2} {:>12.2}",
         ms(baseline),
         ms(drift),
         ms(drift) / ms(baseline),
-        ms(median(cpu)) / f64::from(SERVERS)
+        ms(median(cpu)) / f64::from(*SERVERS)
     );
 }
 
@@ -173,9 +200,9 @@ fn child_cpu_time() -> Duration {
 
 /// Puts a delaying proxy before every server. Returns the first port of the proxies, and the arguments for drift.
 fn start_proxies(first_port: u16) -> (u16, Vec<String>) {
-    let proxy_port = free_port_range(first_port + SERVERS..31_000);
+    let proxy_port = free_port_range(first_port + *SERVERS..31_000);
     let mut via = Vec::new();
-    for index in 0..SERVERS {
+    for index in 0..*SERVERS {
         let listener = TcpListener::bind(("127.0.0.1", proxy_port + index)).unwrap();
         let server_port = first_port + index;
         latency::start_proxy(listener, server_port);
@@ -203,7 +230,7 @@ fn run_baseline(args: &[String]) {
         pipeline.cmd(&words[0]).arg(&words[1..]);
     }
     thread::scope(|scope| {
-        for port in first_port..first_port + SERVERS {
+        for port in first_port..first_port + *SERVERS {
             let pipeline = &pipeline;
             scope.spawn(move || {
                 let mut connection =

@@ -87,7 +87,7 @@ pub fn detect<'m>(
     selected: &[AnyNode<'m>],
     access: &FleetAccess<'_>,
     DriftOptions { baseline, today, services, failover_answers }: DriftOptions<'_>,
-    on_done: impl Fn(),
+    on_done: impl Fn() + Sync,
 ) -> Drift<'m> {
     // The API of a managed service has already reported on its nodes. Only the others are queried.
     let service = |node: &AnyNode<'_>| services.iter().find(|report| report.platform == node.platform());

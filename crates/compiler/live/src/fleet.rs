@@ -12,6 +12,7 @@ use cachewright_servers::names::{
 use cachewright_servers::secret::Secret;
 use cachewright_servers::value::Value;
 use futures_util::future::join_all;
+use rayon::prelude::*;
 use tokio::sync::Semaphore;
 
 use super::blocking::runtime;
@@ -26,6 +27,8 @@ use super::server_state::{ServerState, observe_server};
 use super::shell::UserShell;
 use super::tls::{TlsClient, TlsSettings};
 use super::{Address, Error, Forwarder, Identity, KnownSecrets, Kubectl, Protocol, Tunnel};
+
+const MIN_NODES_PER_THREAD: usize = 16;
 
 /// The observed state of a node.
 #[derive(Debug, Clone)]
@@ -141,17 +144,24 @@ pub fn observe<'m>(
     model: &'m Model,
     nodes: &[AnyNode<'m>],
     access: &FleetAccess<'_>,
-    on_done: impl Fn(),
+    on_done: impl Fn() + Sync,
 ) -> Vec<(AnyNode<'m>, NodeState)> {
-    let targets = nodes.iter().zip(connect_options(model, nodes, access));
-    let states = run_concurrently(targets, access.concurrency, async |(node, server)| {
-        let state = match server {
-            Ok(server) => observe_node(model, node, &server, access.timeouts).await,
-            Err(error) => Err(error),
-        };
-        on_done();
-        state
-    });
+    let FleetAccess { timeouts, concurrency, .. } = *access;
+    let targets: Vec<_> = nodes.iter().zip(connect_options(model, nodes, access)).collect();
+    let permits = Semaphore::new(concurrency);
+    let read = |targets: &[(&AnyNode<'m>, Result<ConnectOptions, Error>)]| {
+        run_with_permits(targets.iter(), &permits, async |(node, server)| {
+            let state = match server {
+                Ok(server) => observe_node(model, node, server, timeouts).await,
+                Err(error) => Err(error.clone()),
+            };
+            on_done();
+            state
+        })
+    };
+    // On a fast network, parsing the replies takes longer than waiting for them. So a large fleet gets all cores.
+    let share = targets.len().div_ceil(rayon::current_num_threads()).max(MIN_NODES_PER_THREAD);
+    let states: Vec<_> = targets.par_chunks(share).flat_map_iter(read).collect();
     let states = states.into_iter().map(|state| state.unwrap_or_else(NodeState::Unknown));
     nodes.iter().copied().zip(states).collect()
 }
@@ -214,11 +224,18 @@ pub fn run_concurrently<I, T>(
     concurrency: usize,
     work: impl AsyncFn(I) -> Result<T, Error>,
 ) -> Vec<Result<T, Error>> {
+    run_with_permits(items, &Semaphore::new(concurrency), work)
+}
+
+fn run_with_permits<I, T>(
+    items: impl Iterator<Item = I>,
+    permits: &Semaphore,
+    work: impl AsyncFn(I) -> Result<T, Error>,
+) -> Vec<Result<T, Error>> {
     let runtime = match runtime() {
         Ok(runtime) => runtime,
         Err(error) => return items.map(|_| Err(Error::NoConnection(error.to_string()))).collect(),
     };
-    let permits = Semaphore::new(concurrency);
     let results = runtime.block_on(join_all(items.map(async |item| {
         let _permit = permits.acquire().await;
         work(item).await

@@ -14,6 +14,7 @@ use cachewright_model::spec::Date;
 use cachewright_model::{AnyNode, Checked, Model, NodeKind, Origin, SecretSource, ServerConfig, SettingKey};
 use cachewright_servers::names::{BIND, REPLICA_PRIORITY};
 use cachewright_servers::value::Value;
+use rayon::prelude::*;
 
 use self::certificate::HostCertificates;
 pub use self::group::monitor::monitor_commands;
@@ -76,11 +77,10 @@ pub fn compare<'m>(
     let secrets = SecretCache::new(context.secrets);
     let distinct = mark_duplicate_servers(states);
     let states = distinct.as_deref().unwrap_or(states);
-    let mut reports = Vec::new();
-    for (node, state) in states {
-        let outcome = compare_node(model, node, state, &secrets);
-        reports.push(NodeReport::new(*node, Some(state), outcome));
-    }
+    let report = |(node, state): &(AnyNode<'m>, NodeState)| {
+        NodeReport::new(*node, Some(state), compare_node(model, node, state, &secrets))
+    };
+    let mut reports: Vec<NodeReport<'m>> = states.par_iter().map(report).collect();
     group::compare(model, states, &mut reports);
     group::monitor::compare(model, states, &mut reports);
     compare_certificates(model, states, &mut reports, context);

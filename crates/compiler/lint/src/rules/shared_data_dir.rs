@@ -5,6 +5,7 @@
 //! (`model.peers.declares(node)`).
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -51,6 +52,9 @@ struct DataDirClaim<'m> {
     dir: String,
     servers: &'m ServerSet,
     node: &'m Node,
+    /// A claim is compared with all others in its directory, so these are only worked out once.
+    files: OnceCell<Vec<String>>,
+    writes_files: OnceCell<bool>,
 }
 
 fn check(cx: &Context<'_>) {
@@ -108,7 +112,15 @@ fn data_dir_claim<'m>(fleet: &Fleet<'m>, servers: &'m ServerSet, node: &'m Node)
     // Unless we start the server, a relative path depends on where it starts, and `/data` is a container's own volume.
     let is_certain = fleet.knowledge.known.has(Fact::Rendered)
         || (fleet.is_host_known(node) && servers.is_server() && dir.starts_with('/') && dir != "/data");
-    is_certain.then_some(DataDirClaim { machine, address, dir, servers, node })
+    is_certain.then_some(DataDirClaim {
+        machine,
+        address,
+        dir,
+        servers,
+        node,
+        files: OnceCell::new(),
+        writes_files: OnceCell::new(),
+    })
 }
 
 /// The files that a server writes, as paths relative to its directory.
@@ -158,7 +170,9 @@ pub(super) fn normalize_path(path: &str) -> String {
 fn claims_conflict(fleet: &Fleet<'_>, a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> bool {
     if a.dir == WORKING_DIR {
         let writes_files = |server: &DataDirClaim<'_>| {
-            server.servers.has_peers() || server.node.config.persists() != Some(false)
+            *server
+                .writes_files
+                .get_or_init(|| server.servers.has_peers() || server.node.config.persists() != Some(false))
         };
         return (writes_files(a) || writes_files(b)) && !common_files(a, b).is_empty();
     }
@@ -191,8 +205,8 @@ fn can_share_dir(fleet: &Fleet<'_>, server: &DataDirClaim<'_>) -> bool {
 
 /// The files that both write.
 fn common_files(a: &DataDirClaim<'_>, b: &DataDirClaim<'_>) -> Vec<String> {
-    let files_of_a = files(a);
-    files(b).into_iter().filter(|file| files_of_a.contains(file)).collect()
+    let files_of_a = a.files.get_or_init(|| files(a));
+    b.files.get_or_init(|| files(b)).iter().filter(|file| files_of_a.contains(file)).cloned().collect()
 }
 
 /// Whether one is a sentinel and the other a data server. They write different files, but start.sh refuses to start

@@ -70,11 +70,13 @@ pub struct SlabClass {
 impl Counters {
     pub(super) fn from_rows(rows: &Rows) -> Self {
         let mut counters = Counters::default();
+        // A map is built much faster from sorted pairs than by inserting them.
+        let mut numbers = Vec::new();
         for (name, value) in &rows.0 {
             if let Some(class) = name.strip_suffix(":chunk_size") {
                 counters.slab_classes.extend(SlabClass::parse(rows, class));
             } else if let Ok(number) = value.parse() {
-                counters.numbers.insert(name.clone(), number);
+                numbers.push((name.clone(), number));
             } else if let Some(command) = name.strip_prefix("cmdstat_") {
                 counters.commands.extend(CommandStats::parse(value).map(|stats| (command.to_owned(), stats)));
             } else if let Some(code) = name.strip_prefix("errorstat_") {
@@ -96,7 +98,7 @@ impl Counters {
                 counters.databases.insert(number, database);
             }
         }
-        counters
+        Counters { numbers: numbers.into_iter().collect(), ..counters }
     }
 
     /// A number such as `used_memory` or `loading_loaded_perc`. It is always finite.

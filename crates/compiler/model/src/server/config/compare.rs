@@ -1,7 +1,6 @@
 //! Compares two server configurations. `diff`, `drift`, `plan`, `upgrade` and the check at the end of `import` all use
 //! this.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use cachewright_servers::catalog::{StringValidator, Target, ValueKind, directives, memcached, sentinel};
@@ -62,7 +61,7 @@ pub struct SettingDifference {
 /// It collects the keys that could differ, which are mostly those that either server sets, and passes each to
 /// [`ServerConfig::difference`]. Modules, users and properties have their own comparisons.
 pub fn compare<'c>(old: &'c ServerConfig, new: &'c ServerConfig) -> Differences<'c> {
-    let mut keys: BTreeSet<SettingKey> = new.entries().map(|(key, _)| key).collect();
+    let mut keys: Vec<SettingKey> = new.entries().map(|(key, _)| key).collect();
     keys.extend(old.entries().map(|(key, _)| key.translate(&old.target, &new.target)));
     // Defaults can only differ between versions, and on memcached, where one option can change the default of another.
     if old.target != new.target || new.kind == NodeKind::Memcached {
@@ -70,8 +69,10 @@ pub fn compare<'c>(old: &'c ServerConfig, new: &'c ServerConfig) -> Differences<
     }
     // Cluster mode can change the number of databases in effect.
     if keys.contains(&SettingKey::Setting(CLUSTER_ENABLED.to_owned())) {
-        keys.insert(SettingKey::Setting(DATABASES.to_owned()));
+        keys.push(SettingKey::Setting(DATABASES.to_owned()));
     }
+    keys.sort();
+    keys.dedup();
     // `loadmodule` lines are compared as modules, and shorthand options as the options that they set.
     keys.retain(|key| match key.definition(&new.target) {
         Definition::Option(option) => !is_shorthand(option),

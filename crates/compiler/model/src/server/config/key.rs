@@ -62,13 +62,7 @@ impl SettingKey {
 
     /// Its name in the last version of the target, which may be an older one than [`SettingKey::name`].
     pub fn name_in(&self, target: &Target) -> &str {
-        let version = target.versions.last;
-        let name = match self.definition(target) {
-            Definition::Directive(directive) => directive.at(version).map(|facts| facts.name),
-            Definition::Sentinel(directive) => directive.at(version).map(|facts| facts.name),
-            Definition::Option(_) | Definition::NotInCatalog => None,
-        };
-        name.unwrap_or(self.name())
+        self.definition(target).name_in(target).unwrap_or(self.name())
     }
 
     /// Whether its name is from the catalog, rather than arbitrary text.
@@ -153,6 +147,16 @@ impl SettingKey {
 }
 
 impl Definition {
+    /// See [`SettingKey::name_in`].
+    pub(super) fn name_in(self, target: &Target) -> Option<&'static str> {
+        let version = target.versions.last;
+        match self {
+            Definition::Directive(directive) => directive.at(version).map(|facts| facts.name),
+            Definition::Sentinel(directive) => directive.at(version).map(|facts| facts.name),
+            Definition::Option(_) | Definition::NotInCatalog => None,
+        }
+    }
+
     /// False if the catalog says that no version of the target has the setting.
     pub(super) fn may_exist_in(self, target: &Target) -> bool {
         match self {

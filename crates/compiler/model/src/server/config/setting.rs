@@ -47,12 +47,13 @@ impl fmt::Debug for Setting {
 
 impl Setting {
     pub fn new(key: &SettingKey, target: &Target, value: ConfigValue, origin: Origin) -> Self {
-        let directive = match key.definition(target) {
+        let definition = key.definition(target);
+        let directive = match definition {
             Definition::Directive(directive) => Some(directive),
             _ => None,
         };
         Setting {
-            name: key.name_in(target).to_owned(),
+            name: definition.name_in(target).unwrap_or(key.name()).to_owned(),
             directive,
             value,
             origin,

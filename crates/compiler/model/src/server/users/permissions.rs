@@ -204,7 +204,10 @@ impl AclSelector {
 
     /// The names of commands that the other allows and this one does not.
     pub fn missing_commands<'a>(&'a self, other: &'a AclSelector) -> impl Iterator<Item = String> + 'a {
-        let whole = other.commands().filter(|command| {
+        // Most users that are compared are equal, and one catalog gives its commands the same bits.
+        let has_all = self.context.dialect.catalog == other.context.dialect.catalog
+            && self.commands.is_superset(&other.commands);
+        let whole = (!has_all).then(|| other.commands()).into_iter().flatten().filter(|command| {
             let (name, sub) = split_command(command.name);
             !self.has_command_bit(name, sub)
         });
