@@ -237,9 +237,11 @@ fn compare(args: &DriftArgs, selections: &[Selection<'_>], output: &mut Output) 
         results.push((apply_steps(model, &drift, output.human_options()), drift));
     }
     progress.finish();
+    // Freeing the settings of a large fleet takes a sixth of the run, and only `mcp` goes on afterwards.
+    let results: &[_] = if output.captured.is_some() { &results } else { results.leak() };
 
     let mut reports = Vec::new();
-    for (Selection { spec, environment, .. }, (steps, drift)) in selections.iter().zip(&results) {
+    for (Selection { spec, environment, .. }, (steps, drift)) in selections.iter().zip(results) {
         let report = reports.push_mut(DriftReport {
             model: &spec.model,
             environment: environment.as_deref(),

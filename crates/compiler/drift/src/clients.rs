@@ -12,7 +12,7 @@ const ON_HOSTS: &str =
 const WITHOUT_PODS: &str = "`kubectl` does not list its pods";
 
 /// `reports` start with those of `states`.
-pub(crate) fn add_changes(
+pub fn add_changes(
     model: &Model,
     access: &FleetAccess<'_>,
     states: &[(AnyNode<'_>, NodeState)],

@@ -41,6 +41,7 @@ use cachewright_model::{
 use cachewright_servers::catalog::api::ApiError;
 
 pub use self::backups::add_changes as add_backup_changes;
+pub use self::clients::add_changes as add_client_changes;
 pub use self::failover::FailoverAnswers;
 pub use self::placement::add_changes as add_placement_changes;
 pub use self::totals::DriftTotals;

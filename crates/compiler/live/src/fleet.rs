@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use cachewright_model::{AnyNode, Derivation, Model, NodeKind, SecretSource, ServerConfig, Setting};
 use cachewright_servers::names::{
@@ -148,22 +148,36 @@ pub fn observe<'m>(
 ) -> Vec<(AnyNode<'m>, NodeState)> {
     let FleetAccess { timeouts, concurrency, .. } = *access;
     let targets: Vec<_> = nodes.iter().zip(connect_options(model, nodes, access)).collect();
-    let permits = Semaphore::new(concurrency);
-    let read = |targets: &[(&AnyNode<'m>, Result<ConnectOptions, Error>)]| {
-        run_with_permits(targets.iter(), &permits, async |(node, server)| {
+    let queue = Mutex::new(targets.into_iter().enumerate());
+    let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let read_until_done = async |_| {
+        let mut states = Vec::new();
+        while let Some((index, (node, server))) = next() {
             let state = match server {
-                Ok(server) => observe_node(model, node, server, timeouts).await,
-                Err(error) => Err(error.clone()),
+                Ok(server) => observe_node(model, node, &server, timeouts).await,
+                Err(error) => Err(error),
             };
             on_done();
-            state
-        })
+            states.push((index, state.unwrap_or_else(NodeState::Unknown)));
+        }
+        Ok(states)
     };
-    // On a fast network, parsing the replies takes longer than waiting for them. So a large fleet gets all cores.
-    let share = targets.len().div_ceil(rayon::current_num_threads()).max(MIN_NODES_PER_THREAD);
-    let states: Vec<_> = targets.par_chunks(share).flat_map_iter(read).collect();
-    let states = states.into_iter().map(|state| state.unwrap_or_else(NodeState::Unknown));
-    nodes.iter().copied().zip(states).collect()
+
+    // On a fast network, parsing the replies takes longer than waiting for them. So a large fleet gets all cores, which
+    // share the connections.
+    let threads =
+        rayon::current_num_threads().min(concurrency).min(nodes.len() / MIN_NODES_PER_THREAD).max(1);
+    let on_thread =
+        |thread| run_concurrently((thread..concurrency).step_by(threads), concurrency, &read_until_done);
+    let results: Vec<_> = (0..threads).into_par_iter().flat_map_iter(on_thread).collect();
+
+    // A node is only left over if no thread could start its runtime.
+    let error = results.iter().find_map(|result| result.as_ref().err()).cloned().unwrap_or(Error::Timeout);
+    let mut states: Vec<_> = nodes.iter().map(|node| (*node, NodeState::Unknown(error.clone()))).collect();
+    for (index, state) in results.into_iter().flatten().flatten() {
+        states[index].1 = state;
+    }
+    states
 }
 
 /// How to connect to each node, or why that is not possible.
@@ -224,18 +238,11 @@ pub fn run_concurrently<I, T>(
     concurrency: usize,
     work: impl AsyncFn(I) -> Result<T, Error>,
 ) -> Vec<Result<T, Error>> {
-    run_with_permits(items, &Semaphore::new(concurrency), work)
-}
-
-fn run_with_permits<I, T>(
-    items: impl Iterator<Item = I>,
-    permits: &Semaphore,
-    work: impl AsyncFn(I) -> Result<T, Error>,
-) -> Vec<Result<T, Error>> {
     let runtime = match runtime() {
         Ok(runtime) => runtime,
         Err(error) => return items.map(|_| Err(Error::NoConnection(error.to_string()))).collect(),
     };
+    let permits = Semaphore::new(concurrency);
     let results = runtime.block_on(join_all(items.map(async |item| {
         let _permit = permits.acquire().await;
         work(item).await

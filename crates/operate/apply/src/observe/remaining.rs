@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use cachewright_change::running::{DriftContext, NodeReport, compare};
-use cachewright_drift::{add_backup_changes, add_placement_changes};
+use cachewright_drift::{add_backup_changes, add_client_changes, add_placement_changes};
 use cachewright_live::Error;
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Secret, SecretSource};
@@ -90,6 +90,7 @@ impl<'a> Fleet<'a> {
         let context =
             DriftContext { secrets: &secrets, certificates: None, now: time::OffsetDateTime::now_utc() };
         let mut reports = compare(self.model, &states, &context);
+        add_client_changes(self.model, self.access, &states, &mut reports);
         reports.retain(|report| report.node.group_dir() == group);
         add_placement_changes(self.model, self.access, &states, &mut reports);
         let connect = |nodes: &[AnyNode<'_>]| {

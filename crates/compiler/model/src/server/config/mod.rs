@@ -29,6 +29,7 @@ pub use self::assumed::{Assumed, Candidates};
 pub use self::compare::{Differences, PropertyDifference, SettingDifference, compare};
 pub(crate) use self::defaults::PAGE_BYTES;
 pub use self::doubts::{Doubt, Doubts};
+use self::key::Definition;
 pub use self::key::SettingKey;
 pub(crate) use self::key::last_known_version;
 pub use self::modules::{Module, ModuleDifference, compare_modules};
@@ -208,7 +209,11 @@ impl ServerConfig {
 
     /// The setting as it is written, derived or reported. [`ServerConfig::get`] also has the others.
     pub fn entry(&self, key: &SettingKey) -> Option<&Setting> {
-        let name = key.name_in(&self.target);
+        self.entry_with_definition(key, key.definition(&self.target))
+    }
+
+    fn entry_with_definition(&self, key: &SettingKey, definition: Definition) -> Option<&Setting> {
+        let name = definition.name_in(&self.target).unwrap_or(key.name());
         match key {
             SettingKey::Setting(_) => self.settings.get(name),
             SettingKey::Sentinel { primary: None, .. } => self.sentinel.as_ref()?.global.get(name),
@@ -239,8 +244,8 @@ impl ServerConfig {
     /// The first of these applies: what a running server reports, `Unsupported` if the version lacks the setting, the
     /// configured value, and the fallback for settings without an entry.
     pub fn get(&self, key: &SettingKey) -> Setting {
-        let entry = self.entry(key);
         let definition = key.definition(&self.target);
+        let entry = self.entry_with_definition(key, definition);
         // Distributions backport settings, so a server knows better than the catalog.
         if let Some(entry) = entry.filter(|entry| entry.origin == Origin::Reported) {
             return entry.clone();
