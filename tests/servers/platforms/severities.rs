@@ -229,3 +229,30 @@ fn a_disabled_command_that_still_works_is_drift() {
     project.crash();
     project.start();
 }
+
+/// Two plain servers stand in for the pods.
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn a_service_that_leads_to_a_replica_takes_no_writes() {
+    let ports = Port::reserve_range(2, false);
+    let [first, second] = [0, 1].map(|index| ports[index].number());
+    let mut project = Project::new(Servers::get(Engine::Redis, "7.4"), "");
+    project.team.write(
+        "cachewright.toml",
+        "name = 'shop'\nplatform = 'kubernetes'\n[redis.carts]\nversion = '7.4'\ntopology = 'replicated'\n\
+         replicas = 1\nreplication.password.env = 'PW'\nconfig = { maxmemory = '64mb', appendonly = true }\n",
+    );
+    let options = "--save '' --requirepass $PW --masterauth $PW --repl-diskless-sync-delay 0";
+    project.spawn(&format!("redis-server --port {second} {options}"));
+    project.spawn(&format!("redis-server --port {first} {options} --replicaof 127.0.0.1 {second}"));
+    project.wait_for(&format!("REDISCLI_AUTH=$PW cli -p {first} INFO replication | grep link_status:up"));
+
+    let via = format!(
+        "--via carts-0.carts.shop.svc:6379=127.0.0.1:{first} --via carts-1.carts.shop.svc:6379=127.0.0.1:{second}"
+    );
+    let run = |command: &str| project.run(&format!("cachewright {command} {via} | tr -s ' \\n' ' '"), 0);
+    let report = run("drift --all");
+    assert!(report.contains("WRITES FAIL") && report.contains("the Service `carts-0` leads"), "{report}");
+    let report = run("analyze --for 100ms");
+    assert!(report.contains("takes writes no: the Service `carts-0` leads"), "{report}");
+}

@@ -3,8 +3,8 @@
 
 use cachewright_change::running::NodeReport;
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Severity, Subject};
-use cachewright_live::{FleetAccess, NodeState};
-use cachewright_model::{AnyNode, Deployment, Model, Topology};
+use cachewright_live::{FleetAccess, NodeState, Observed};
+use cachewright_model::{AnyNode, Deployment, Model};
 
 pub(crate) const PROXY: Subject = Subject::Runtime("proxy");
 const ON_HOSTS: &str =
@@ -21,7 +21,7 @@ pub fn add_changes(
     let mut previous: Option<&Deployment> = None;
     for ((node, state), report) in states.iter().zip(reports) {
         let Ok(changes) = &mut report.outcome else { continue };
-        check_service(node, access, changes);
+        check_service(node, state, access, changes);
         changes.extend(check_proxy_name(model, node, state, access));
         // Once for each deployment, with the first of its nodes that could be read.
         if previous.replace(node.deployment).is_none_or(|previous| !std::ptr::eq(previous, node.deployment)) {
@@ -31,26 +31,24 @@ pub fn add_changes(
 }
 
 /// Without Sentinel, the Service for writers selects the first pod, whatever its role is.
-fn check_service(node: &AnyNode<'_>, access: &FleetAccess<'_>, changes: &mut [Change]) {
-    let deployment = node.deployment;
-    let Topology::Replicated { primary } = deployment.topology else { return };
-    if !node.platform().has_pods() || !deployment.is_initial_primary(node.node) {
+fn check_service(node: &AnyNode<'_>, state: &NodeState, access: &FleetAccess<'_>, changes: &mut [Change]) {
+    let Some(pod) = node.deployment.pod_for_writers().filter(|pod| pod.id == *node.id()) else { return };
+    if state.observed().is_none_or(Observed::is_primary) {
         return;
     }
-    let first = &deployment.nodes[primary].id.0;
-    for change in changes
-        .iter_mut()
-        .filter(|change| change.subject == Subject::Role && change.class == ChangeClass::Expected)
-    {
-        change.class = ChangeClass::Changed;
+    for change in changes.iter_mut().filter(|change| change.subject == Subject::Role) {
+        // The replica is in sync, so it can take over.
+        if change.class == ChangeClass::Expected {
+            change.class = ChangeClass::Changed;
+            change.action = Some(Action::Run {
+                purpose: "switch back".to_owned(),
+                command: access.shell.cachewright("failover", &[&node.deployment.name, "--to", &pod.id.0]),
+            });
+        }
         change.raise(
             Severity::WritesFail,
-            &format!("the Service `{first}` leads to this replica, so writes get READONLY"),
+            &format!("the Service `{}` leads to this replica, so writes get READONLY", pod.id),
         );
-        change.action = Some(Action::Run {
-            purpose: "switch back".to_owned(),
-            command: access.shell.cachewright("failover", &[&deployment.name, "--to", first]),
-        });
     }
 }
 

@@ -325,6 +325,9 @@ fn timeout_help(problem: &Problem, invocation: &Invocation<'_>) -> Option<&'stat
             "run this again when the failover is over. If the replica that should take over is gone, send \
              `FAILOVER ABORT` to this server"
         }
+        Problem::Busy(Activity::Deposed) => {
+            "save the writes that only this node has, and repair the network between the cluster's nodes"
+        }
         Problem::CannotSave => {
             "free some disk space on the server's host, send `BGSAVE` or `BGREWRITEAOF` to \
             the server, and run this again"

@@ -162,6 +162,8 @@ pub enum Activity {
     FailingOver,
     #[strum(to_string = "in a slot migration")]
     MigratingSlots,
+    #[strum(to_string = "cut off from the node that has taken over its slots")]
+    Deposed,
 }
 
 /// The state of a server's keys, persistence and replication.
@@ -425,9 +427,7 @@ impl Group {
             watchers: Vec::new(),
             has_manual_proxy: deployment
                 .is_some_and(|deployment| deployment.proxy().is_some() && deployment.platform.has_hosts()),
-            has_fixed_service: deployment.is_some_and(|deployment| {
-                deployment.platform.has_pods() && matches!(deployment.topology, Topology::Replicated { .. })
-            }),
+            has_fixed_service: deployment.is_some_and(|deployment| deployment.pod_for_writers().is_some()),
             has_plain_files: deployment.is_some_and(|deployment| deployment.platform.has_plain_files()),
             survives: deployment.and_then(|deployment| Some(deployment.spec.survives?.value)),
             stray_primary: None,

@@ -90,12 +90,15 @@ pub struct PlacedServer<'a> {
 
 impl<'a> Placement<'a> {
     /// The servers of `set`, without sentinels. `domain` and `can_be_promoted` take the name of a member. `None` if the
-    /// role or the domain of a member is unknown.
+    /// role or the domain of a member is unknown, or two cluster nodes claim the same slots.
     pub fn from_set(
         set: &'a ObservedSet<'_>,
         domain: impl Fn(&str) -> Option<&'a str>,
         can_be_promoted: impl Fn(&str) -> bool,
     ) -> Option<Self> {
+        if !set.deposed_in_cluster().is_empty() {
+            return None;
+        }
         let mut servers = Vec::new();
         for member in set.members() {
             let name = member.name.as_str();

@@ -249,6 +249,27 @@ impl<'a> ObservedSet<'a> {
         self.rivals().len() > 1 && self.winner_of_split().is_none()
     }
 
+    /// Each cluster primary that has been replaced, and is cut off from that news, with the node that has its slots in a
+    /// higher epoch.
+    pub fn deposed_in_cluster(&self) -> Vec<(&SetMember<'a>, &SetMember<'a>)> {
+        let mut pairs = Vec::new();
+        for successor in &self.members {
+            let Some(view) = successor.observed.and_then(Observed::cluster_nodes) else { continue };
+            let new = view.myself();
+            for line in view.others().filter(|line| !line.is_reachable()) {
+                let is_deposed = |old: &ClusterNode| {
+                    old.id == line.id
+                        && old.epoch < new.epoch
+                        && !old.slots.intersection(&new.slots).0.is_empty()
+                };
+                let deposed =
+                    self.members.iter().find(|member| member.cluster_node().is_some_and(is_deposed));
+                pairs.extend(deposed.map(|deposed| (deposed, successor)));
+            }
+        }
+        pairs
+    }
+
     /// The primaries that have keys.
     fn rivals(&self) -> Vec<&SetMember<'a>> {
         self.acting_primaries().filter(|member| member.observed.is_some_and(Observed::has_keys)).collect()

@@ -194,3 +194,59 @@ fn a_replica_cannot_replace_lines_of_info() {
     let rows = super::Rows::from_lines(&info);
     assert_eq!([rows.text("role"), rows.text("master_repl_offset")], [Some("master"), Some("7")]);
 }
+
+#[test]
+fn the_lower_epoch_is_deposed_while_its_successor_cannot_reach_it() {
+    let node = |lines: &str| {
+        let cluster = ClusterView::parse(Ok(lines.to_owned()), Err(RequestError::NotRequested));
+        Some(Observed { cluster: Some(cluster), ..Observed::default() })
+    };
+    let old = node("a a:1@2 myself,master - 0 0 1 connected 0-5\nb b:1@2 slave,fail? a 0 0 1 disconnected");
+    let deposed = |new: &str| {
+        let states = [old.clone(), node(new)];
+        let set = set(&states);
+        set.deposed_in_cluster()
+            .iter()
+            .map(|(old, new)| format!("{} by {}", old.name, new.name))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        deposed("b b:1@2 myself,master - 0 0 7 connected 0-5\na a:1@2 master,fail - 0 0 1 disconnected"),
+        ["a by b"]
+    );
+    // They have other slots; gossip is about to settle it.
+    assert!(
+        deposed("b b:1@2 myself,master - 0 0 7 connected 6\na a:1@2 master,fail - 0 0 1 disconnected 0-5")
+            .is_empty()
+    );
+    assert!(
+        deposed("b b:1@2 myself,master - 0 0 7 connected 0-5\na a:1@2 master - 0 0 1 connected").is_empty()
+    );
+}
+
+#[test]
+fn after_a_split_epochs_and_replication_ids_choose_the_primary() {
+    let (old_id, new_id) = ("a".repeat(40), "b".repeat(40));
+    let promoted = observed(&format!(
+        "{WITH_KEYS} master_replid:{new_id} master_replid2:{old_id} master_repl_offset:900 second_repl_offset:101"
+    ));
+    let with_old_at = |offset: u64| {
+        [
+            observed(&format!("{WITH_KEYS} master_replid:{old_id} master_repl_offset:{offset}")),
+            promoted.clone(),
+        ]
+        .map(Some)
+    };
+    let states = with_old_at(100);
+    assert_eq!((set(&states).is_disputed(), set(&states).primary().unwrap().name.as_str()), (false, "b"));
+
+    // The old primary has written since. Two sentinels still name it, but one has a higher epoch.
+    let states = with_old_at(5000);
+    let mut split = set(&states);
+    assert!(split.is_disputed());
+    for (host, epoch) in [("a", 1), ("a", 1), ("b", 2)] {
+        let vote = Monitored { primary: instance(host), epoch: Some(epoch), ..Monitored::default() };
+        split.add_vote(&Endpoint::at(NodeKind::Sentinel, "s", vec![2]), &vote);
+    }
+    assert_eq!((split.is_disputed(), split.primary().unwrap().name.as_str()), (false, "b"));
+}

@@ -279,6 +279,12 @@ impl ServerSet {
         if self.tls.is_some_and(|tls| tls.replication) { node.tls_port() } else { node.first_port() }
     }
 
+    /// The pod that the Kubernetes Service for writers selects, whatever its role is. Only a set without Sentinel has one.
+    pub fn pod_for_writers(&self) -> Option<&Node> {
+        self.initial_primary()
+            .filter(|_| self.platform.has_pods() && matches!(self.topology, Topology::Replicated { .. }))
+    }
+
     /// Whether a node is the initial primary of a deployment that has exactly one.
     pub fn is_initial_primary(&self, node: &Node) -> bool {
         self.initial_primary().is_some_and(|primary| primary.id == node.id)

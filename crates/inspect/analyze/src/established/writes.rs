@@ -59,10 +59,21 @@ pub(super) fn answer(set: &MeasuredSet<'_>, findings: &[Vec<Diagnostic>]) -> Ver
         }));
         verdicts.push(Verdict::from_condition(&clients_find(set, primary), String::new()));
     }
+    verdicts.extend(set.nodes.iter().filter_map(service_leads_to_replica));
     verdicts.extend(missing_primaries(set, &primaries));
     verdicts.push(Verdict::from_condition(&sentinels_name_a_primary(set), String::new()));
     // `max_by_key` returns the last maximum, so `rev` selects the first.
     verdicts.into_iter().rev().max_by_key(|verdict| verdict.answer).unwrap_or(Verdict::new(Answer::Yes, ""))
+}
+
+fn service_leads_to_replica(node: &MeasuredNode<'_>) -> Option<Verdict> {
+    let pod = node.deployment()?.pod_for_writers()?;
+    (node.is_replica() && pod.id == *node.spec_node?.id()).then(|| {
+        Verdict::new(
+            Answer::No,
+            format!("the Service `{}` leads to a replica, so writes get READONLY", pod.id),
+        )
+    })
 }
 
 /// Whether the servers and sentinels that we cannot reach are enough for a failover of which `primary` would not learn.

@@ -24,7 +24,7 @@ use cachewright_servers::names::{
 use super::unknown::{untrusted_member, with_untrusted_members};
 use super::{ObservedNode, UnitState};
 use crate::group::{
-    ClusterState, Group, Member, OpenSlot, PeerView, PrimaryLink, SentinelView, Status, Watcher,
+    Activity, ClusterState, Group, Member, OpenSlot, PeerView, PrimaryLink, SentinelView, Status, Watcher,
 };
 use crate::step::{Blocker, Operation, Step};
 use crate::{Evictable, Goal, plan};
@@ -117,6 +117,12 @@ fn build_group(model: &Model, all: &[ObservedNode<'_>], name: &str) -> Group {
     group.members.extend(upstreams.iter().map(untrusted_member));
     if group.is_cluster() {
         servers.add_cluster_states(&mut group);
+        // It gives up its slots once it reaches the others. A plan before that could move the slots back to it.
+        for (deposed, _) in servers.set.deposed_in_cluster() {
+            for member in group.members.iter_mut().filter(|member| member.name == deposed.name) {
+                member.status = Status::Busy(Activity::Deposed);
+            }
+        }
     }
 
     let mut unknown = servers.unknown_replicas();

@@ -94,10 +94,16 @@ impl<'s> ClusterComparison<'s> {
         }
         let joined: Vec<&ObservedMember<'s>> =
             self.members.iter().filter(|member| joined_ids.contains(member.myself.id.as_str())).collect();
-        let nodes = self.nodes(&joined);
-        let primaries = self.primaries(&nodes);
-        self.compare_shards(&joined, &primaries, out);
-        let has_unserved_slots = self.compare_slots(&joined, &nodes, &primaries, out);
+        // While a shard has two primaries, any advice about shards and slots could favour the wrong one.
+        let deposed = self.deposed_primaries();
+        let mut has_unserved_slots = false;
+        if deposed.is_empty() {
+            let nodes = self.nodes(&joined);
+            let primaries = self.primaries(&nodes);
+            self.compare_shards(&joined, &primaries, out);
+            has_unserved_slots = self.compare_slots(&joined, &nodes, &primaries, out);
+        }
+        out.extend(deposed);
         self.report_unknown_nodes(&joined, out);
         for member in &joined {
             self.report_open_slots(member, out);
@@ -108,6 +114,25 @@ impl<'s> ClusterComparison<'s> {
         let states = joined.iter().filter_map(|member| self.check_cluster_state(member));
         out.extend(states.filter(|(_, change)| !is_explained || change.class == ChangeClass::Unreadable));
         out.extend(joined.iter().filter_map(|member| self.check_replication_link(member, &joined)));
+    }
+
+    fn deposed_primaries(&self) -> Vec<(usize, Change)> {
+        let advice = "save the writes that only this node has, then repair the network between the nodes. It then becomes a \
+                      replica by itself, and drops its keys";
+        let mut found = Vec::new();
+        for (deposed, successor) in self.set.deposed_in_cluster() {
+            let change = self
+                .changed(Subject::Role, &format!("replica of {}", successor.name), ComparedValue::Primary)
+                .severity(Severity::DataAtRisk)
+                .note(format!(
+                    "{} has taken over its slots with a higher epoch, and cannot reach it",
+                    successor.name
+                ))
+                .action(Action::Manual(advice.to_owned()));
+            let member = self.members.iter().find(|member| member.server.node.id.0 == deposed.name);
+            found.extend(member.map(|member| (member.server.report_index, change)));
+        }
+        found
     }
 
     fn changed(&self, subject: Subject, wanted: &str, live: ComparedValue) -> Change {
