@@ -1,5 +1,5 @@
 //! `cachewright drift` of real servers against a baseline that sends the same requests with the redis crate alone, on
-//! loopback and with 20 ms of added latency, and against the asyncio scripts of drift_peer.py. Interleaved, median of nine.
+//! loopback and with 20 ms of added latency, and against the asyncio scripts of `drift_peer.py`. Interleaved, median of nine.
 //! docs/performance.md has the numbers.
 //!
 //!     cargo bench --bench drift                      # redis-server of the PATH

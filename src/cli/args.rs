@@ -187,7 +187,8 @@ pub(super) fn with_default_spec(mut args: Vec<OsString>) -> Vec<OsString> {
     let Some((command, matches)) = matches.subcommand() else { return args };
     let Ok(Some(spec)) = matches.try_get_one::<PathBuf>("spec") else { return args };
     // A spec may have any name, as long as there is no default spec that the file could displace.
-    let is_only_spec = spec.is_file() && !Path::new(DEFAULT_SPEC).exists();
+    let is_only_spec =
+        (spec.is_file() || (command == "drift" && spec.is_dir())) && !Path::new(DEFAULT_SPEC).exists();
     if looks_like_file(spec) || is_only_spec || has_url(matches) {
         return args;
     }

@@ -21,7 +21,10 @@ pub(super) fn rows<'m>(
             name: report.node.group_dir(),
             node: Some(report.node.id().to_string()),
             copies: 1,
-            version: identity.map(ToString::to_string),
+            version: identity.map(|identity| match identity.fork {
+                Some(_) => identity.to_string(),
+                None => identity.target().release().to_string(),
+            }),
             audit: answers.next().unwrap_or_default(),
         });
     }

@@ -19,6 +19,7 @@ const EDITS: &[(&[usize], &str)] = &[
     (&[2], "ACL SETUSER admin nopass"),
     (&[1], "ACL SETUSER guest on nopass '~*' +@read"),
     (&[1], "ACL SETUSER guest on '>a-password' '~*' +@read"),
+    (&[2], "ACL SETUSER guest on '>' '~*' +@read"),
     (&[2], "ACL SETUSER guest off nopass '~*' +@all"),
     (&[0], "ACL SETUSER app '+config|get'"),
     (&[0], "ACL SETUSER app -@write"),
@@ -71,7 +72,7 @@ fn experiments_agree_with_the_severities_of_random_edits() {
         let is_open = logins.any(|(port, user)| {
             succeeds(
                 &project,
-                &format!("REDISCLI_AUTH=guess cli -e -p {port} --user {user} DBSIZE 2>&1 | grep -x '[0-9]*'"),
+                &format!("printf 'AUTH {user} \"\"\nDBSIZE\n' | cli -p {port} | xargs | grep -x 'OK [0-9]*'"),
             )
         });
         let takes_writes = succeeds(
@@ -216,6 +217,26 @@ fn a_replica_without_the_keys_and_a_second_primary_are_drift() {
         1,
     );
     assert!(!severities(&report).contains("other"), "{report}");
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn an_empty_password_and_a_wrong_login_of_a_replica_have_their_severities() {
+    let ports = Port::reserve_range(6, false);
+    let mut project = Project::new(Servers::get(Engine::Redis, "7.4"), &sentinel_set(&ports, "7.4"));
+    project.start();
+    let after = |command: &str| {
+        project
+            .run(&format!("REDISCLI_AUTH=$OTHER cli -e --user admin -p {} {command}", ports[1].number()), 0);
+        project.run("cachewright drift --format json 2>/dev/null", 1)
+    };
+    // A permission says nothing about the password of the sentinels.
+    let report: Value = serde_json::from_str(&after("ACL SETUSER sentinel +get")).unwrap();
+    assert_eq!(report["summary"]["drift"], 1, "{report:#}");
+    project.run("cachewright drift --fail-on data-at-risk", 0);
+    after("CONFIG SET masterauth wrong");
+    project.run("cachewright drift --fail-on data-at-risk", 1);
+    assert!(severities(&after("ACL SETUSER guest on '>' '~*' +@all")).contains("open"));
 }
 
 #[test]

@@ -82,6 +82,32 @@ fn a_new_memory_limit_keeps_the_items_of_memcached() {
     let applied = project.run(&format!("{APPLY} --format json 2>/dev/null"), 0);
     assert_eq!(descriptions(&applied, "steps"), ["set memory-limit to 128 on localhost"]);
     project.run("cachewright drift", 0);
+
+    // A restart that is due does not hold the next limit up.
+    project.run("sed -i 's/= 128/= 256\\nconfig.threads = 2/' cachewright.toml", 0);
+    let applied = project.run(&format!("{APPLY} --format json 2>/dev/null"), 1);
+    assert_eq!(descriptions(&applied, "steps"), ["set memory-limit to 256 on localhost"]);
+    assert_eq!(descriptions(&applied, "restarts"), ["restart localhost for threads"]);
+}
+
+#[test]
+#[ignore = "needs servers: run scripts/test"]
+fn an_old_password_ends_before_the_restart_that_is_due() {
+    let reserved = Port::reserve();
+    let port = reserved.number();
+    let mut project = Project::new(
+        Servers::get(Engine::Redis, "7.4"),
+        &format!("port = {port}\nconfig.requirepass.env = 'PW'"),
+    );
+    project.start();
+    project.run("sed -i '/requirepass/d' cachewright.toml", 0);
+    project.run(
+        "echo \"users.admin = { password.env = 'OTHER', rules = '~* &* +@all' }\" >>cachewright.toml",
+        0,
+    );
+    project.run(&format!("REDISCLI_AUTH=$PW {APPLY} --user default --accept lockout,exposure"), 1);
+    assert!(project.run(&format!("cli -p {port} AUTH $PW"), 0).contains("WRONGPASS"));
+    project.run(&format!("REDISCLI_AUTH=$OTHER cli -e -p {port} --user admin PING"), 0);
 }
 
 #[test]

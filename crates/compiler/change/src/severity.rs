@@ -7,14 +7,14 @@ use cachewright_diagnostic::quoted_list;
 use cachewright_model::access::{Audience, has_memcached_login, open_users};
 use cachewright_model::failover::{Effect, client_losses, works_with_keys};
 use cachewright_model::users::DEFAULT_USER;
-use cachewright_model::{NodeKind, ServerConfig, SettingKey};
+use cachewright_model::{ConfigValue, NodeKind, ServerConfig, SettingKey};
 use cachewright_servers::names::{
-    APPENDONLY, BIND, CLUSTER_DATABASES, DATABASES, MAXMEMORY, MAXMEMORY_POLICY, MIN_REPLICAS_TO_WRITE, PORT,
-    PROTECTED_MODE, REQUIREPASS, SAVE, TLS_AUTH_CLIENTS,
+    APPENDONLY, BIND, CLUSTER_DATABASES, DATABASES, MASTERAUTH, MASTERUSER, MAXMEMORY, MAXMEMORY_POLICY,
+    MIN_REPLICAS_TO_WRITE, PORT, PROTECTED_MODE, REQUIREPASS, SAVE, TLS_AUTH_CLIENTS,
 };
 
 use crate::risks::effect_of_edit;
-use crate::{Change, Risk, Subject, enabling_setting};
+use crate::{Change, REPLICATION_LOGIN, Risk, Subject, enabling_setting};
 
 /// From the worst to the least.
 #[derive(
@@ -103,6 +103,9 @@ pub fn assess(changes: &mut [Change], running: &ServerConfig, wanted: &ServerCon
     if running.kind == NodeKind::Server && duties.is_primary {
         assess_writers(changes, running, wanted);
     }
+    if running.kind == NodeKind::Server && !duties.is_primary && !duties.is_cache {
+        assess_replication_login(changes, running);
+    }
     if running.kind == NodeKind::Server && !duties.is_cache {
         for change in changes {
             if let Some(effect) = risk_to_data(change, running, wanted) {
@@ -181,6 +184,31 @@ fn assess_writers(changes: &mut [Change], running: &ServerConfig, wanted: &Serve
                 change.raise(Severity::WritesFail, &loss.to_string());
             }
         }
+    }
+}
+
+/// An open link outlives a wrong login. The servers of a set have the same users, so a replica's own show what its primary
+/// accepts.
+fn assess_replication_login(changes: &mut [Change], running: &ServerConfig) {
+    let user = running.text(MASTERUSER).filter(|name| !name.is_empty());
+    let password = match running.in_effect(MASTERAUTH).value {
+        ConfigValue::Secret { value: Some(password), .. } => password.0,
+        ConfigValue::Unset => Vec::new(),
+        _ => return,
+    };
+    let account = running.users.get(user.unwrap_or(DEFAULT_USER));
+    if running.users.incomplete_reason().is_some()
+        || account.is_some_and(|account| account.is_open() || account.has_password(&password))
+    {
+        return;
+    }
+    for change in
+        changes.iter_mut().filter(|change| REPLICATION_LOGIN.iter().any(|name| change.is_setting(name)))
+    {
+        change.raise(
+            Severity::DataAtRisk,
+            "the replica cannot log in to its primary again, so replication ends with the current link",
+        );
     }
 }
 

@@ -168,7 +168,7 @@ pub fn observe<'m>(
     let threads =
         rayon::current_num_threads().min(concurrency).min(nodes.len() / MIN_NODES_PER_THREAD).max(1);
     let on_thread =
-        |thread| run_concurrently((thread..concurrency).step_by(threads), concurrency, &read_until_done);
+        |thread| run_concurrently((thread..concurrency).step_by(threads), concurrency, read_until_done);
     let results: Vec<_> = (0..threads).into_par_iter().flat_map_iter(on_thread).collect();
 
     // A node is only left over if no thread could start its runtime.

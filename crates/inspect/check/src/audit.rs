@@ -20,7 +20,7 @@ pub struct AuditRow {
     /// Its name in the deployment, if it is a node of a spec.
     pub node: Option<String>,
     pub copies: usize,
-    /// Such as `redis 8.0.2`. `None` if it is only assumed, or could not be read.
+    /// Such as `Redis 8.0.2`. `None` if it is only assumed, or could not be read.
     pub version: Option<String>,
     pub audit: Audit,
 }

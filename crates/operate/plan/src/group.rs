@@ -17,7 +17,7 @@ use cachewright_servers::names::{
 };
 
 use super::step::{Transfer, Warning};
-use super::work::Work;
+use super::work::{Update, Work};
 use super::{BackupTimer, DataFiles};
 use crate::jobs::slot_moves::{DataSize, Evictable, Memory};
 
@@ -524,6 +524,14 @@ impl Group {
     pub(crate) fn may_be_monitored_by(&self, set: &Group) -> bool {
         matches!(self.kind, GroupKind::Replicated { .. })
             && (self.sentinel_group.as_ref() == Some(&set.name) || set.is_former_sentinel_set())
+    }
+
+    /// Whether the sentinels must get their login again before these updates. They do not show it, so it is no step of their
+    /// own. Our units restart them instead.
+    pub fn renews_sentinel_login(&self, updates: &[Update]) -> bool {
+        self.has_plain_files
+            && !self.watchers.is_empty()
+            && updates.iter().any(|update| update.affects_access && update.is_revocation())
     }
 
     pub fn is_cluster(&self) -> bool {

@@ -75,6 +75,8 @@ impl<'m> Remaining<'m> {
                 Operation::Restart(_) | Operation::SwitchOver { .. } | Operation::Manual(_)
             ) && restarts(&step.group)
         });
+        // The notes speak of what `apply` does.
+        self.restarts.iter_mut().for_each(|step| step.note = None);
     }
 
     pub fn add_left_out(&mut self, node: AnyNode<'m>) {

@@ -52,6 +52,8 @@ pub enum Remark {
          their TTLs start again. Without `save`, that snapshot is from its last full sync"
     )]
     LongerTtls,
+    #[error("the sentinels first get the login that the spec has for these servers")]
+    SentinelLogin,
 }
 
 /// The sizes are estimates, in bytes of memory on the source. They are 0 in a plan that has not read the servers.

@@ -215,12 +215,13 @@ fn the_lower_epoch_is_deposed_while_its_successor_cannot_reach_it() {
         ["a by b"]
     );
     // They have other slots; gossip is about to settle it.
-    assert!(
-        deposed("b b:1@2 myself,master - 0 0 7 connected 6\na a:1@2 master,fail - 0 0 1 disconnected 0-5")
-            .is_empty()
+    assert_eq!(
+        deposed("b b:1@2 myself,master - 0 0 7 connected 6\na a:1@2 master,fail - 0 0 1 disconnected 0-5"),
+        [""; 0]
     );
-    assert!(
-        deposed("b b:1@2 myself,master - 0 0 7 connected 0-5\na a:1@2 master - 0 0 1 connected").is_empty()
+    assert_eq!(
+        deposed("b b:1@2 myself,master - 0 0 7 connected 0-5\na a:1@2 master - 0 0 1 connected"),
+        [""; 0]
     );
 }
 

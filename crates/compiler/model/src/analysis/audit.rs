@@ -3,13 +3,15 @@
 
 use cachewright_servers::catalog::Release;
 use cachewright_servers::catalog::vulnerability::known_vulnerabilities;
-use cachewright_servers::names::{ACLFILE, APPENDONLY, ENABLE_SSL, MEMORY_FILE, REQUIREPASS, USER};
+use cachewright_servers::names::{ACLFILE, APPENDONLY, BIND, ENABLE_SSL, MEMORY_FILE, REQUIREPASS, USER};
 use cachewright_servers::value::Value;
 
 use crate::access::{Audience, has_memcached_login, open_users};
 use crate::failover::{Condition, ConfiguredSet, Doubt, ObstacleKind};
 use crate::users::{DEFAULT_USER, UsersOrigin};
-use crate::{AnyNode, ConfigValue, Deployment, Listeners, Model, NoSecrets, NodeKind, ServerConfig};
+use crate::{
+    AnyNode, ConfigValue, Deployment, Listeners, Model, NoSecrets, NodeKind, ServerConfig, is_loopback,
+};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Audit {
@@ -67,7 +69,9 @@ impl Audit {
     pub fn new(config: &ServerConfig, release: Option<Release>) -> Self {
         Audit {
             vulnerabilities: release.and_then(|release| vulnerabilities(config, release)),
-            entry: entry(config),
+            // Before 7.0, any `bind` turns protected mode off.
+            entry: entry(config)
+                .filter(|entry| *entry != Entry::Localhost || release.is_some() || !binds_to_network(config)),
             tls: tls(config),
             persistence: persistence(config),
             failover: (config.kind != NodeKind::Server).then_some(FailsOver::None),
@@ -168,6 +172,14 @@ fn entry(config: &ServerConfig) -> Option<Entry> {
         && config.users.iter().all(|(_, user)| user.is_ok())
         && config.users.get(DEFAULT_USER).is_some();
     (has_all_users || config.users.origin == UsersOrigin::NoAcl).then_some(Entry::Password)
+}
+
+fn binds_to_network(config: &ServerConfig) -> bool {
+    let Some(Value::Addresses(addresses)) = config.setting(BIND).and_then(|setting| setting.value.known())
+    else {
+        return false;
+    };
+    !addresses.iter().all(|address| is_loopback(String::from_utf8_lossy(address).trim_start_matches('-')))
 }
 
 fn tls(config: &ServerConfig) -> Option<TlsUse> {

@@ -45,8 +45,7 @@ pub(super) fn configure(
     updates: &[Update],
     console: &mut dyn Console,
 ) -> Result<(), StepError> {
-    // Our units restart the sentinels for a new login. They do not show theirs, so no plan has a step for this.
-    if group.has_plain_files && updates.iter().any(|update| update.affects_access && update.is_revocation()) {
+    if group.renews_sentinel_login(updates) {
         send_logins(fleet, group)?;
     }
     for (index, name) in names.iter().enumerate() {

@@ -6,7 +6,7 @@ use cachewright_live::Link;
 use super::crashes::StartVerdict;
 use crate::group::{Activity, Group, GroupKind, Member, Status};
 use crate::stages::Stage;
-use crate::step::{Operation, Step, Warning};
+use crate::step::{Operation, Remark, Step, Warning};
 use crate::work::Update;
 use crate::{Condition, Goal, Planner, Unpredictable};
 
@@ -147,7 +147,10 @@ impl Planner<'_> {
             let note = updates.iter().find_map(|update| update.note);
             // An old port only closes once the peers are connected through the new one.
             let requires = if self.stage == Stage::Finish { self.group().health() } else { &[] };
-            self.add(nodes, Operation::Configure(updates)).requires(requires).risks(risks).note = note;
+            let remark = self.group().renews_sentinel_login(&updates).then_some(Remark::SentinelLogin);
+            let step = self.add(nodes, Operation::Configure(updates)).requires(requires).risks(risks);
+            step.note = note;
+            step.remarks.extend(remark);
         }
     }
 

@@ -175,19 +175,17 @@ fn precedes_restart(
     is_internal_login: bool,
     reasons: &[RestartReason],
 ) -> bool {
+    let stage = stage(change);
+    // The owner of plain files may put the restart off, and an old password must not work until then. The sentinels also get
+    // a new login when the old one is revoked, which must be before a restarted server refuses it.
+    if node.platform().has_plain_files() && (node.kind() != NodeKind::Server || stage == Stage::Revoke) {
+        return true;
+    }
     // Nothing waits for a memcached, and it comes back empty anyway.
-    if node.kind() == NodeKind::Memcached {
+    if node.kind() != NodeKind::Server {
         return false;
     }
     let setting = setting_name(&change.subject);
-    let stage = stage(change);
-    // Plain files have no previous files to go back to. And their sentinels get a new login when the old one is revoked,
-    // which must be before a restarted server refuses it.
-    if node.platform().has_plain_files()
-        && (node.kind() == NodeKind::Sentinel || (stage == Stage::Revoke && is_internal_login))
-    {
-        return true;
-    }
     let is_new_login =
         stage == Stage::Grant && (change.live == ComparedValue::Absent || change.wanted.is_secret());
 
@@ -322,7 +320,7 @@ impl Update {
         self.stage == Stage::Grant
     }
 
-    pub fn is_revocation(&self) -> bool {
+    pub(crate) fn is_revocation(&self) -> bool {
         self.stage == Stage::Revoke
     }
 }

@@ -109,7 +109,15 @@ impl<'s> MonitorComparison<'s> {
         let user =
             user.or(login.and_then(|login| Some(login.user.as_ref()?.as_str()))).unwrap_or(DEFAULT_USER);
         let servers = reports.iter().filter(|report| report.node.owner() == self.deployment.owner());
-        if !servers.flat_map(NodeReport::differences).any(|change| may_break_login_of(user, change)) {
+        let changes_password = |change: &Change| {
+            let is_about_passwords = change.access.as_ref().is_none_or(|access| {
+                access.nopass.is_some()
+                    || !access.added_passwords.is_empty()
+                    || !access.removed_passwords.is_empty()
+            });
+            is_about_passwords && may_break_login_of(user, change)
+        };
+        if !servers.flat_map(NodeReport::differences).any(changes_password) {
             return None;
         }
         // A command would have to log in with the password that it replaces, and the spec no longer has that.

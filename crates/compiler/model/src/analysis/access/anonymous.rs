@@ -30,9 +30,12 @@ impl Audience {
     }
 }
 
-/// The known users that need no password. One whose commands are harmless does not count.
+/// The known users that need no password, or accept the empty one. One whose commands are harmless does not count.
 pub fn open_users(config: &ServerConfig) -> Vec<&str> {
-    let is_open = |user: &User| user.is_open() && !is_harmless(user.permissions());
+    let is_open = |user: &User| {
+        let is_guessed = user.can_log_in() && user.has_password(b"");
+        (user.is_open() || is_guessed) && !is_harmless(user.permissions())
+    };
     config.users.iter().filter(|(_, user)| user.is_ok_and(is_open)).map(|(name, _)| name).collect()
 }
 
