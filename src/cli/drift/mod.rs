@@ -131,19 +131,11 @@ pub(super) fn run(args: &DriftArgs, output: &mut Output) -> Exit {
 }
 
 fn run_with_urls(args: &DriftArgs, output: &mut Output) -> anyhow::Result<Exit> {
-    let ensure_no_audit = || {
-        anyhow::ensure!(
-            args.audit.format().is_none(),
-            "`--audit` needs a spec: `cachewright import --url URL` writes one"
-        );
-        Ok(())
-    };
     let Some(path) = &args.spec else {
-        return ensure_no_audit().and_then(|()| without_spec::with_peers(args, output));
+        return without_spec::with_peers(args, output);
     };
     let input = Input::detect(path, args.file_access.policy())?;
     if !input.is_spec() {
-        ensure_no_audit()?;
         return without_spec::with_files(args, input.stack, output);
     }
     Ok(match LoadedSpec::from_file(input.file, &args.file_access, Strictness::AllowLints, output) {

@@ -225,8 +225,10 @@ fn risk_to_data(change: &Change, running: &ServerConfig, wanted: &ServerConfig) 
         _ => {
             let evicts = running.bytes(MAXMEMORY) > Some(0)
                 && running.enum_value(MAXMEMORY_POLICY) != Some("noeviction");
-            let eviction = || effect(change, running, wanted, Risk::Eviction).filter(|_| evicts);
-            effect(change, running, wanted, Risk::DataLoss).or_else(eviction)
+            match effect(change, running, wanted, Risk::DataLoss) {
+                None if evicts => effect(change, running, wanted, Risk::Eviction),
+                loss => loss,
+            }
         }
     }
 }

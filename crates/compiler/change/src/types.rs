@@ -80,6 +80,9 @@ pub enum Subject {
 }
 
 impl Subject {
+    /// Whether the current roles still survive the failure that the spec declares.
+    pub const SURVIVES: Subject = Subject::Runtime("survives");
+
     pub fn watch(primary: &str, part: Option<&str>) -> Self {
         Subject::Watch { primary: primary.to_owned(), part: part.map(str::to_owned) }
     }

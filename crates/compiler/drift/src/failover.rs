@@ -93,7 +93,8 @@ pub(crate) fn mark_causes<'m>(
             for change in changes {
                 let cause = match suspect(node, change) {
                     Some(own) => causes.iter().find(|(other, _)| **other == own).map(|(_, doubt)| doubt),
-                    None => of_state.first().filter(|_| is_faulty_state(deployment, change)),
+                    None if is_faulty_state(deployment, change) => of_state.first(),
+                    None => None,
                 };
                 if let Some(doubt) = cause {
                     let verb = if doubt.is_certain() { "would" } else { "may" };

@@ -12,6 +12,7 @@
 //! | whether backups fail, or are overdue | `backups.rs` |
 //! | whether the current roles break `survives` | `placement.rs` |
 //! | whether Services and proxies lead to the primary | `clients.rs` |
+//! | the severity of a setting or user | `severity.rs` in `cachewright-change` |
 //! | which differences keep a deployment from failing over | `failover.rs` |
 //! | the warnings about running versions | `versions.rs` |
 

@@ -54,7 +54,7 @@ fn check(
     };
     let servers = places(deployment);
     let sentinels = model.sentinels_of(deployment).map_or_default(places);
-    let subject = Subject::Runtime("survives");
+    let subject = Subject::SURVIVES;
     if servers.values().chain(sentinels.values()).any(|place| place.failure_domain(kind).is_none()) {
         let change = Change::unreadable(subject, format!("the {} of some nodes is unknown", kind.name()));
         return Some((

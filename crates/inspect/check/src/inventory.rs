@@ -70,7 +70,11 @@ impl CheckRun {
             }
         }
         rows.extend(unique(self.servers_without_spec()).into_iter().map(|row| AuditRow {
-            version: row.release.filter(|_| !row.is_release_assumed).map(|release| release.to_string()),
+            version: if row.is_release_assumed {
+                None
+            } else {
+                row.release.map(|release| release.to_string())
+            },
             file: row.file,
             name: row.name,
             node: None,

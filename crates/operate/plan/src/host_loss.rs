@@ -38,8 +38,9 @@ fn irreplaceable_primary(placement: &Placement<'_>) -> Option<String> {
 
 /// The hosts or zones of a group and of its sentinels. It only has the primaries that a cluster or sentinels are meant to replace.
 fn placement<'g>(group: &'g Group, all: &'g [Group], kind: Survives) -> Placement<'g> {
-    let domain = |member: &'g Member| {
-        member.zone.as_deref().filter(|_| kind == Survives::Zone).unwrap_or(&member.host)
+    let domain = |member: &'g Member| match &member.zone {
+        Some(zone) if kind == Survives::Zone => zone.as_str(),
+        _ => member.host.as_str(),
     };
     let monitored = if group.watchers.is_empty() { None } else { group.primary() };
     let servers = group.members.iter().map(|member| {

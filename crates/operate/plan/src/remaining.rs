@@ -148,12 +148,11 @@ fn is_about_peers(change: &Change) -> bool {
         (
             Subject::Watch { .. }
             | Subject::Role
-            | Subject::Runtime("survives")
             | Subject::Cluster
             | Subject::Slots(_)
             | Subject::UnknownNode(_),
             _,
         ) => true,
-        _ => false,
+        (subject, _) => *subject == Subject::SURVIVES,
     }
 }

@@ -179,18 +179,19 @@ fn write_stacked(page: &mut TerminalText, Cells { subject, values, cost }: &Cell
 }
 
 fn write_details(page: &mut TerminalText, row: &Row<'_>) {
-    // What a difference does now comes before the risk of its fix.
-    let (effect, note) = match row.change.note.as_deref() {
-        note if row.change.severity == Severity::Other => (None, note.filter(|_| !row.is_brief)),
-        effect => (effect, None),
-    };
-    if let Some(effect) = effect {
-        page.paragraph(DETAIL_INDENT, effect, Style::new());
+    // The note of a severe difference says what it does now, so it comes before the risk of the fix.
+    let is_severe = row.change.severity != Severity::Other;
+    let note = row.change.note.as_deref();
+    if is_severe && let Some(note) = note {
+        page.paragraph(DETAIL_INDENT, note, Style::new());
     }
-    if let Some(warning) = wording::warning(row.change).filter(|_| !row.is_brief) {
+    if row.is_brief {
+        return;
+    }
+    if let Some(warning) = wording::warning(row.change) {
         write_warning(page, DETAIL_INDENT, &warning);
     }
-    if let Some(note) = note {
+    if !is_severe && let Some(note) = note {
         page.paragraph(DETAIL_INDENT, note, Style::new());
     }
     let mut label = FIX_LABEL;

@@ -187,8 +187,8 @@ fn compare_node(
 /// any edit, so only plain files can have another one.
 fn with_bound_addresses<'s>(node: &AnyNode<'_>, reported: &'s SentinelState) -> Cow<'s, ServerConfig> {
     let mut config = Cow::Borrowed(&reported.config);
-    if let Some(addresses) =
-        reported.observed.bound_addresses.as_ref().filter(|_| node.platform().has_plain_files())
+    if node.platform().has_plain_files()
+        && let Some(addresses) = &reported.observed.bound_addresses
     {
         let value = Value::Addresses(addresses.iter().map(|address| address.as_bytes().to_vec()).collect());
         config.to_mut().set(

@@ -33,11 +33,17 @@ pub(super) fn render(
     }
     for report in reports {
         for (name, indexes) in node_indexes_by_deployment(report.deployment_names()) {
-            // A JUnit case needs its own node's fix.
-            let of_node = |index: &usize| {
-                shared_changes(|index| report.nodes[index].differences(), &[*index], is_listed)
-            };
-            let groups = indexes.iter().filter(|_| format == CiFormat::Junit).flat_map(of_node);
+            // A JUnit case needs its own node's fix. The other formats have their differences already.
+            let mut groups = Vec::new();
+            if format == CiFormat::Junit {
+                for index in &indexes {
+                    groups.extend(shared_changes(
+                        |index| report.nodes[index].differences(),
+                        &[*index],
+                        is_listed,
+                    ));
+                }
+            }
             let others = indexes.iter().flat_map(|index| {
                 unchecked(report, *index).into_iter().chain(accepted(&report.nodes[*index]))
             });

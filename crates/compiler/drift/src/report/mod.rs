@@ -146,14 +146,14 @@ impl DriftReport<'_> {
     /// Each change that `keep` selects, once for all nodes that have it and get the same kind of fix. In the order of
     /// their first nodes.
     fn shared_changes(&self, keep: impl Fn(&Change) -> bool) -> Vec<SharedChanges<'_>> {
-        let mut alike: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        let mut by_kind: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         for (index, NodeReport { node, .. }) in self.nodes.iter().enumerate() {
             let set = self.labels.get(index).map(|label| &label.set);
-            alike.entry((node.platform(), node.kind(), set)).or_default().push(index);
+            by_kind.entry((node.platform(), node.kind(), set)).or_default().push(index);
         }
         let shared =
             |indexes: Vec<usize>| shared_changes(|index| self.nodes[index].differences(), &indexes, &keep);
-        let mut groups: Vec<_> = alike.into_values().flat_map(shared).collect();
+        let mut groups: Vec<_> = by_kind.into_values().flat_map(shared).collect();
         groups.sort_by_key(|group| group.node_indexes[0]);
         groups
     }

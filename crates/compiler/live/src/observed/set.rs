@@ -305,7 +305,7 @@ impl<'a> ObservedSet<'a> {
         rivals.iter().copied().filter(has_all_writes).min_by_key(|member| is_deposed(member))
     }
 
-    /// For how many seconds a replica with an open link has not been heard, or has heard nothing, if that is too long.
+    /// For how many seconds an open replication link has been silent in either direction, if that is too long.
     /// After a network failure, both sides keep the link until `repl-timeout`. A primary sends a ping every `ping_period`.
     pub fn silence(&self, name: &str, ping_period: u64) -> Option<u64> {
         let replica = self.member(name)?.observed?;

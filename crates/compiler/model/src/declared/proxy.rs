@@ -58,8 +58,8 @@ impl Model {
     /// Like [`Self::proxy_address`], if clients look for that name in the certificates of the servers.
     pub fn verified_proxy_address(&self, deployment: &Deployment) -> Option<Address> {
         let tls = deployment.tls.as_ref().and(deployment.spec.tls.as_ref())?;
-        self.proxy_address(deployment)
-            .filter(|_| deployment.platform.has_containers() && tls.server_name.is_none())
+        let verifies_name = deployment.platform.has_containers() && tls.server_name.is_none();
+        if verifies_name { self.proxy_address(deployment) } else { None }
     }
 
     /// Where clients reach the proxy of a deployment. On hosts, that is where it listens, which may be a wildcard.

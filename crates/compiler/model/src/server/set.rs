@@ -281,8 +281,10 @@ impl ServerSet {
 
     /// The pod that the Kubernetes Service for writers selects, whatever its role is. Only a set without Sentinel has one.
     pub fn pod_for_writers(&self) -> Option<&Node> {
-        self.initial_primary()
-            .filter(|_| self.platform.has_pods() && matches!(self.topology, Topology::Replicated { .. }))
+        match self.topology {
+            Topology::Replicated { .. } if self.platform.has_pods() => self.initial_primary(),
+            _ => None,
+        }
     }
 
     /// Whether a node is the initial primary of a deployment that has exactly one.

@@ -113,11 +113,15 @@ fn candidate_logins(
 /// The logins of the admin and of `requirepass`, with the passwords that they had before a rotation. Only the owner of
 /// plain files knows those.
 fn old_logins(fleet: &Fleet<'_>, node: &DeclaredNode<'_>) -> Vec<Credentials> {
+    if !node.node.platform().has_plain_files() {
+        return Vec::new();
+    }
     let admin = node.node.deployment.admin();
     let of_admin = admin.and_then(|admin| Some((Some(admin.name.value.clone()), admin.plain_password()?)));
     let of_default = node.node.setting(REQUIREPASS).and_then(|setting| Some((None, setting.secret()?)));
-    let logins = of_admin.into_iter().chain(of_default).filter(|_| node.node.platform().has_plain_files());
-    logins
+    of_admin
+        .into_iter()
+        .chain(of_default)
         .filter_map(|(user, secret)| {
             Some(Credentials { user, password: fleet.access.secrets.get(&secret.old())? })
         })

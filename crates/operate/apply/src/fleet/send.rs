@@ -65,8 +65,10 @@ fn spare_replies(
     name: &str,
     commands: Vec<Words>,
 ) -> Result<Vec<Words>, StepError> {
-    let group = fleet.group(group).filter(|group| group.kind != GroupKind::Sentinels);
-    let Some(group) = group.filter(|_| commands.iter().any(closes_connections)) else { return Ok(commands) };
+    let Some(group) = fleet.group(group) else { return Ok(commands) };
+    if group.kind == GroupKind::Sentinels || !commands.iter().any(closes_connections) {
+        return Ok(commands);
+    }
     if group.member(name).is_some_and(|member| !member.is_primary()) {
         wait_for_replies(fleet, group, client).map(|()| commands)
     } else {

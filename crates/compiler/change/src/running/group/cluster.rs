@@ -145,7 +145,7 @@ impl<'s> ClusterComparison<'s> {
         Action::Manual(format!("run `{}`, which {effect}", self.apply_command()))
     }
 
-    /// Without our units, `apply` only changes roles, members and slots, and must be told so.
+    /// Without our units, `apply` needs `--no-ssh`.
     fn apply_command(&self) -> &'static str {
         if self.deployment.platform.has_units() { "apply" } else { "apply --no-ssh" }
     }

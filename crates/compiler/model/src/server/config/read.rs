@@ -17,7 +17,7 @@ use cachewright_servers::value::{FileValues, OutputLimits, SavePoint, Value};
 use super::key::Definition;
 use super::{ConfigValue, Doubt, Fallback, ServerConfig, Setting};
 use crate::users::DEFAULT_USER;
-use crate::{NodeKind, Origin};
+use crate::{ListenAddress, NodeKind, Origin};
 
 impl ServerConfig {
     /// Looks up a directive by any alias, and returns it with its canonical name in the target version.
@@ -220,7 +220,8 @@ impl ServerConfig {
 
     /// Whether a memcached has an address that is exempt from TLS.
     pub fn has_listener_without_tls(&self) -> bool {
-        self.text(LISTEN).is_some_and(|list| list.split(',').any(|entry| entry.starts_with("notls:")))
+        self.text(LISTEN)
+            .is_some_and(|list| ListenAddress::from_list(list).any(|address| address.is_without_tls))
     }
 
     /// Whether it has save points.
