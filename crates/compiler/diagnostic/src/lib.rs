@@ -77,7 +77,7 @@ pub use self::secrets::MASK;
 pub(crate) use self::source::clamp_span;
 pub use self::source::{Source, SourceId, Sources, Span, Spanned};
 pub use self::unknown_rule::UnknownRule;
-pub use self::wording::{closest_match, io_error_message, pluralize, quoted_list};
+pub use self::wording::{closest_match, first_of, io_error_message, pluralize, quoted_list};
 
 /// The severity of a diagnostic, most severe first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
@@ -364,6 +364,10 @@ impl Diagnostics {
     /// All findings, in the order in which they were added or sorted.
     pub fn iter(&self) -> impl Iterator<Item = &Diagnostic> + Clone {
         self.list.iter()
+    }
+
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Diagnostic> {
+        self.list.iter_mut()
     }
 
     /// Keeps the findings for which `keep` returns true. It can also change them.

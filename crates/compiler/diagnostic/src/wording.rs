@@ -1,5 +1,7 @@
 //! Helpers for the text of messages: plurals, lists and "did you mean".
 
+use std::borrow::Borrow;
+
 /// The known word closest to a misspelled one. `None` if no word is close enough.
 pub fn closest_match<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&'w str> {
     let normalized = word.to_ascii_lowercase().replace('_', "-");
@@ -54,6 +56,14 @@ pub fn quoted_list(words: &[&str]) -> String {
 /// A count with its noun: `1 file`, `2 files`.
 pub fn pluralize(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// The first few of a list, and how many more there are: `a, b and 3 more`.
+pub fn first_of(items: &[impl Borrow<str>], limit: usize) -> String {
+    match items.split_at_checked(limit) {
+        Some((first, rest)) if !rest.is_empty() => format!("{} and {} more", first.join(", "), rest.len()),
+        _ => items.join(", "),
+    }
 }
 
 /// The message of an I/O error, without Rust's `(os error 2)`.

@@ -2,6 +2,7 @@
 //! sees one spec at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use cachewright_compile::Compiled;
 use cachewright_compile::silence::has_ignore_comment;
@@ -13,7 +14,6 @@ use cachewright_model::{AnyNode, Model, is_loopback};
 declare_rule!(RULE, "shared-server", group: Topology, level: Warning, enabled: ByDefault, needs: Spec, tag: SeveralSpecs);
 
 /// A spec that has a server at some address and port.
-#[derive(Clone)]
 struct Claim {
     spec: String,
     file: String,
@@ -29,14 +29,18 @@ impl Claim {
 
 /// Reports each pair of specs once, in the later one. Either of them can silence the rule.
 pub fn check<'c>(specs: impl IntoIterator<Item = &'c mut Compiled>, today: Date) {
-    let mut claims: BTreeMap<(String, u16), Claim> = BTreeMap::new();
+    let specs: Vec<&mut Compiled> = specs.into_iter().collect();
+    if specs.len() < 2 {
+        return;
+    }
+    let mut claims: BTreeMap<(String, u16), Rc<Claim>> = BTreeMap::new();
     for Compiled { model, sources, diagnostics, .. } in specs {
         let Some(model) = model.as_ref() else { continue };
-        let own = Claim {
+        let own = Rc::new(Claim {
             spec: model.name.clone(),
             file: sources.get(model.span.source).name.clone(),
             layers: sources.iter().map(|source| source.name.clone()).collect(),
-        };
+        });
         let mut reported = BTreeSet::new();
         for node in AnyNode::all(model).filter(|node| node.platform().has_hosts()) {
             let address = &model.host(node.host()).address;
@@ -47,7 +51,8 @@ pub fn check<'c>(specs: impl IntoIterator<Item = &'c mut Compiled>, today: Date)
                 continue;
             }
             for port in node.ports().into_iter().filter(|port| *port != 0) {
-                let first = claims.entry((address.to_ascii_lowercase(), port)).or_insert_with(|| own.clone());
+                let first =
+                    claims.entry((address.to_ascii_lowercase(), port)).or_insert_with(|| Rc::clone(&own));
                 if !own.is_variant_of(first) && reported.insert(first.spec.clone()) {
                     diagnostics.push(Diagnostic { level, ..diagnostic(model, &node, port, first) });
                 }

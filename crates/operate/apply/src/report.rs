@@ -349,7 +349,7 @@ fn timeout_help(problem: &Problem, invocation: &Invocation<'_>) -> Option<&'stat
 pub fn state<'g>(groups: impl IntoIterator<Item = &'g Group>, options: HumanOptions) -> String {
     let mut table = TextTable::with_header(["NODE", "ROLE", "STATE"]);
     for group in groups {
-        for member in &group.members {
+        for member in group.members.iter() {
             table.row([format!("{}/{}", group.name, member.name), role(group, member), status(member)]);
         }
     }

@@ -3,7 +3,7 @@
 //!
 //! Each group has its own plan.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_change::{Action, Change, ComparedValue, Risk, Subject};
 use cachewright_diagnostic::Level;
@@ -149,13 +149,10 @@ fn reconfigures_deployment(change: &Change) -> bool {
     is_about_servers && change.action.is_some()
 }
 
-/// Whether the steps show all that happens to a group. Its plan ends early at a manual step or a wait, whose outcome is
-/// open. Only the group's changes can then say what follows.
-fn is_fully_planned(group: &str, steps: &[Step]) -> bool {
-    let ends_early = steps
-        .iter()
-        .any(|step| step.group == group && matches!(step.operation, Operation::Manual(_) | Operation::Wait));
-    !steps.is_empty() && !ends_early
+/// The groups whose plan ends at a manual step or a wait, whose outcome is open. Only their changes can say what follows.
+fn groups_that_end_early(steps: &[Step]) -> BTreeSet<&str> {
+    let open = steps.iter().filter(|step| matches!(step.operation, Operation::Manual(_) | Operation::Wait));
+    open.map(|step| step.group.as_str()).collect()
 }
 
 /// Whether the plan stops all sentinels of a set and starts them again later, as a move to or from TLS does.
@@ -165,27 +162,30 @@ fn stops_sentinels(steps: &[Step]) -> bool {
 
 /// One entry for each affected node: from its steps if its group is fully planned, and otherwise from its changes.
 fn effects(diff: &Diff<'_>, steps: &[Step], model: &Model) -> Vec<Effect> {
+    let ends_early = groups_that_end_early(steps);
+    let is_fully_planned = |group: &str| !steps.is_empty() && !ends_early.contains(group);
+    let stops_sentinels = stops_sentinels(steps);
     // The keys are the names of a group and of a node in it.
     let mut planned: BTreeMap<(String, &str), Effect> = BTreeMap::new();
-    for step in steps.iter().filter(|step| is_fully_planned(&step.group, steps)) {
+    for step in steps.iter().filter(|step| is_fully_planned(&step.group)) {
         let effect = match step.operation {
             Operation::Install => Effect::Files,
             Operation::Restart(_) => Effect::Restart,
             // A sentinel that the plan has stopped comes back.
-            Operation::Start if !step.is_first_start && stops_sentinels(steps) => Effect::Restart,
+            Operation::Start if !step.is_first_start && stops_sentinels => Effect::Restart,
             // The old servers are assumed to run, so any other start is that of a new node.
             Operation::Start => Effect::Added,
             Operation::Remove => Effect::Removed,
             _ => Effect::Commands,
         };
         // These steps belong to the plan of a deployment, but their nodes are its sentinels.
-        let group = match (&step.operation, Group::monitor(model, &step.group)) {
-            (
-                Operation::Monitor { .. } | Operation::ResetSentinel | Operation::StopSentinels,
-                Some((sentinels, _)),
-            ) => sentinels,
-            _ => step.group.clone(),
+        let sentinels = match step.operation {
+            Operation::Monitor { .. } | Operation::ResetSentinel | Operation::StopSentinels => {
+                Group::monitor(model, &step.group)
+            }
+            _ => None,
         };
+        let group = sentinels.map_or_else(|| step.group.clone(), |(name, _)| name);
         for node in &step.nodes {
             let entry = planned.entry((group.clone(), node.as_str())).or_insert(effect);
             *entry = effect.max(*entry);
@@ -193,9 +193,8 @@ fn effects(diff: &Diff<'_>, steps: &[Step], model: &Model) -> Vec<Effect> {
     }
 
     // Containers and plain files have no steps, because other tools roll them out.
-    let has_steps = |entry: &NodeDiff<'_>| {
-        entry.node.platform().has_units() && is_fully_planned(&entry.node.group_dir(), steps)
-    };
+    let has_steps =
+        |entry: &NodeDiff<'_>| entry.node.platform().has_units() && is_fully_planned(&entry.node.group_dir());
     let unplanned = diff.nodes.iter().filter(|entry| !has_steps(entry));
     let mut effects: Vec<Effect> = planned.into_values().collect();
     effects.extend(unplanned.map(|entry| effect_of_changes(&entry.changes)));

@@ -81,7 +81,7 @@ pub fn moved_slots(old: &Model, new: &Model, cluster: &str) -> usize {
     let edit = Edit { old, new, old_files: BTreeMap::new(), new_files: BTreeMap::new() };
     let mut groups = groups(new, &edit.observe(|node| node.group_dir() == cluster));
     // Other work moves no slots, but a manual step would end the plan before they move.
-    for member in groups.iter_mut().flat_map(|group| &mut group.members) {
+    for member in groups.iter_mut().flat_map(|group| group.members.iter_mut()) {
         member.work = Work::default();
     }
     let counts = plan(&groups, &Goal::Everything).into_iter().map(|step| match step.operation {

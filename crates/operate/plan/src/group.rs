@@ -5,20 +5,23 @@
 //! Each sentinel is a member of its own group, and also a [`Watcher`] of each deployment that it monitors.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use cachewright_change::Risk;
 use cachewright_change::risks::empty_promotion;
 use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::peers::Address;
 use cachewright_model::spec::Survives;
-use cachewright_model::{AnyNode, BackupPolicy, Deployment, Model, Shard, Slots, Topology, sentinels_dir};
+use cachewright_model::{
+    AnyNode, BackupPolicy, Deployment, Model, Monitor, Shard, Slots, Topology, sentinels_dir,
+};
 use cachewright_servers::names::{
     MAXMEMORY, MIN_REPLICAS_TO_WRITE, REPLICA_ANNOUNCED, REPLICA_PRIORITY, REPLICA_READ_ONLY,
 };
 
 use super::step::{Transfer, Warning};
 use super::work::{Update, Work};
-use super::{BackupTimer, DataFiles};
+use super::{BackupTimer, DataFiles, Members};
 use crate::jobs::slot_moves::{DataSize, Evictable, Memory};
 
 /// A deployment or a sentinel set.
@@ -28,7 +31,7 @@ pub struct Group {
     pub name: String,
     pub kind: GroupKind,
     /// The declared nodes in the order of the spec, then servers that are not declared.
-    pub members: Vec<Member>,
+    pub members: Members,
     /// The name of the member that `replica-of` names. It is never contacted.
     pub replica_of: Option<String>,
     /// The name of the group of the sentinels that monitor this deployment.
@@ -234,7 +237,8 @@ pub struct ClusterState {
     /// Whether it takes part in an atomic slot migration, which opens no slots.
     pub is_migrating_atomically: bool,
     /// What it knows about each node, including itself, by ID. Empty if it was not asked.
-    pub view: BTreeMap<String, PeerView>,
+    /// Nodes share equal views, because a copy for each would grow with the square of their number.
+    pub view: Arc<BTreeMap<String, PeerView>>,
 }
 
 /// A slot whose move has begun, as one of the two nodes reports it.
@@ -377,6 +381,11 @@ impl Member {
         self.cluster.as_ref().is_some_and(|cluster| cluster.slots.contains(slot))
     }
 
+    /// How many nodes its `CLUSTER NODES` lists, including itself.
+    pub(super) fn known_nodes(&self) -> usize {
+        self.cluster.as_ref().map_or(0, |cluster| cluster.view.len())
+    }
+
     /// Whether its `CLUSTER NODES` lists the other node.
     pub fn knows(&self, other: &Member) -> bool {
         let states = self.cluster.as_ref().zip(other.cluster.as_ref());
@@ -404,6 +413,13 @@ impl GroupKind {
     }
 }
 
+pub(super) fn declared_monitor(deployment: &Deployment) -> Option<&Monitor> {
+    match &deployment.topology {
+        Topology::Sentinel { monitor, .. } => Some(monitor),
+        _ => None,
+    }
+}
+
 impl DeclaredShard {
     fn new(deployment: &Deployment, shard: &Shard) -> Self {
         DeclaredShard {
@@ -416,14 +432,15 @@ impl DeclaredShard {
 
 impl Group {
     /// A group without members yet. A group that is not in the spec counts as standalone.
-    pub(super) fn new(model: &Model, name: &str) -> Self {
-        let deployment = model.deployments.iter().find(|deployment| deployment.dir_name() == name);
+    pub(super) fn new(name: &str, deployment: Option<&Deployment>) -> Self {
         Group {
             name: name.to_owned(),
             kind: deployment.map_or(GroupKind::Standalone, GroupKind::from_deployment),
-            members: Vec::new(),
+            members: Members::default(),
             replica_of: deployment.and_then(|deployment| Some(deployment.replica_of.as_ref()?.to_string())),
-            sentinel_group: Group::monitor(model, name).map(|(group, _)| group),
+            sentinel_group: deployment
+                .and_then(declared_monitor)
+                .map(|monitor| sentinels_dir(&monitor.sentinel_set)),
             watchers: Vec::new(),
             has_manual_proxy: deployment
                 .is_some_and(|deployment| deployment.proxy().is_some() && deployment.platform.has_hosts()),
@@ -438,16 +455,12 @@ impl Group {
 
     /// The name of the sentinel group that monitors a deployment, and the master name under which it does.
     pub fn monitor<'m>(model: &'m Model, deployment: &str) -> Option<(String, &'m str)> {
-        match &model.servers().find(|other| other.name.value == deployment)?.topology {
-            Topology::Sentinel { monitor, .. } => {
-                Some((sentinels_dir(&monitor.sentinel_set), &monitor.master_name))
-            }
-            _ => None,
-        }
+        let monitor = declared_monitor(model.servers().find(|other| other.name.value == deployment)?)?;
+        Some((sentinels_dir(&monitor.sentinel_set), &monitor.master_name))
     }
 
     pub fn member(&self, name: &str) -> Option<&Member> {
-        self.members.iter().find(|member| member.name == name)
+        self.members.get(self.members.position(name)?)
     }
 
     /// The member that `replica` replicates from. `None` for a primary, or if that server is not a member.

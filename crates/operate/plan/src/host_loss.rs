@@ -1,5 +1,7 @@
 //! Tells whether a deployment survives the loss of a host or a zone. `check` cannot: it only knows the initial roles.
 
+use std::collections::BTreeMap;
+
 use cachewright_live::{PlacedServer, Placement};
 use cachewright_model::spec::Survives;
 
@@ -17,14 +19,15 @@ impl Group {
 /// Says so if a deployment survives the loss of any one host before a plan, but not after it.
 /// The remark goes to the last step of the deployment or its sentinels.
 pub(crate) fn add_remarks(before: &[Group], after: &[Group], steps: &mut [Step]) {
-    for old in before {
-        let Some(new) = after.iter().find(|group| group.name == old.name) else { continue };
+    let outcomes: BTreeMap<&String, &Group> = after.iter().map(|group| (&group.name, group)).collect();
+    for old in before.iter().filter(|group| group.has_roles()) {
+        let Some(new) = outcomes.get(&old.name) else { continue };
         let is_related = |name: &String| *name == old.name || old.sentinel_group.as_ref() == Some(name);
         let old_placement = placement(old, before, Survives::Host);
-        if let Some(step) = steps.iter_mut().rfind(|step| is_related(&step.group))
-            && old_placement.primaries().next().is_some()
+        if old_placement.primaries().next().is_some()
             && irreplaceable_primary(&old_placement).is_none()
             && let Some(primary) = irreplaceable_primary(&placement(new, after, Survives::Host))
+            && let Some(step) = steps.iter_mut().rfind(|step| is_related(&step.group))
         {
             step.remarks.push(Remark::SinglePointOfFailure { group: old.name.clone(), primary });
         }
@@ -52,7 +55,8 @@ fn placement<'g>(group: &'g Group, all: &'g [Group], kind: Survives) -> Placemen
             successor_of: if can_be_promoted { member.primary() } else { None },
         }
     });
-    let sentinels = all.iter().filter(|set| group.may_be_monitored_by(set)).flat_map(|set| &set.members);
+    let sentinels =
+        all.iter().filter(|set| group.may_be_monitored_by(set)).flat_map(|set| set.members.iter());
     let sentinels = sentinels.filter(|sentinel| sentinel.status != Status::Stopped);
     Placement {
         servers: servers.collect(),

@@ -41,6 +41,7 @@ mod host_loss;
 mod jobs;
 mod lines;
 mod losses;
+mod members;
 mod min_replicas;
 mod pairing;
 mod planner;
@@ -56,6 +57,8 @@ mod step;
 mod tests;
 mod work;
 
+use std::collections::BTreeMap;
+
 pub use self::condition::{Condition, Problem, Unmet};
 pub use self::data_files::DataFiles;
 pub use self::group::{Activity, Group, GroupKind, Member, Status};
@@ -63,6 +66,7 @@ pub use self::jobs::backups::BackupTimer;
 pub use self::jobs::slot_moves::{DataSize, Evictable, Memory, UnmeasuredSlots, unmeasured_slots};
 pub use self::jobs::takeover::add_risk_of_other_specs;
 pub use self::losses::{Loss, LossDetector};
+pub use self::members::Members;
 use self::planner::{Planner, Unpredictable};
 pub use self::remaining::Remaining;
 pub use self::resync::{ResyncCause, ResyncWatch};
@@ -96,8 +100,12 @@ pub fn plan(groups: &[Group], goal: &Goal) -> Vec<Step> {
     let mut steps = planner.into_steps();
     host_loss::add_remarks(groups, &outcomes, &mut steps);
     // These depend on a group's plan as a whole. None of them adds or moves a step.
+    let mut by_group: BTreeMap<String, Vec<&mut Step>> = BTreeMap::new();
+    for step in &mut steps {
+        by_group.entry(step.group.clone()).or_default().push(step);
+    }
     for group in groups {
-        let mut own: Vec<&mut Step> = steps.iter_mut().filter(|step| step.group == group.name).collect();
+        let mut own = by_group.remove(&group.name).unwrap_or_default();
         pool::add_risk(group, &mut own);
         secrets::name_changes(group, &mut own);
         clients::add_notes(group, goal, &mut own);

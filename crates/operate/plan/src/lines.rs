@@ -142,6 +142,12 @@ mod tests {
     }
 
     #[test]
+    fn a_line_counts_the_nodes_that_it_has_no_room_for() {
+        let text = report::markdown(&rolling_restart(700));
+        assert!(text.contains("r50 and 650 more") && text.contains("p51 and r51; and 649 more"), "{text}");
+    }
+
+    #[test]
     fn a_step_with_a_risk_of_its_own_is_shown_wherever_it_is() {
         let plan = rolling_restart(6);
         for index in 0..plan.len() {

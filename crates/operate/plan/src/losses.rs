@@ -235,7 +235,7 @@ impl History {
 
     /// Opens an incident for each server whose role or process has changed since its last sighting.
     fn find_incidents(&mut self, group: &Group) {
-        for member in &group.members {
+        for member in group.members.iter() {
             let Some(before) = self.seen.get_mut(&member.name) else { continue };
             let Some(event) = event(group, before, member) else { continue };
             let old_primary = match event {

@@ -113,7 +113,10 @@ impl<'g> Planner<'g> {
 
     /// The sentinels that may monitor the group, including those that leave the spec.
     pub(crate) fn sentinels(&self) -> impl Iterator<Item = &Member> {
-        self.groups.iter().filter(|set| self.group().may_be_monitored_by(set)).flat_map(|set| &set.members)
+        self.groups
+            .iter()
+            .filter(|set| self.group().may_be_monitored_by(set))
+            .flat_map(|set| set.members.iter())
     }
 
     /// Copies of the matching members, so that the caller can add steps while it loops over them.
@@ -147,7 +150,7 @@ impl<'g> Planner<'g> {
         operation: Operation,
     ) -> &mut Step {
         let step = Step::new(&self.group().name, nodes.into_iter().map(Into::into).collect(), operation);
-        simulate(&mut self.groups, &step);
+        simulate(&mut self.groups, self.current, &step);
         self.steps.push_mut(step)
     }
 

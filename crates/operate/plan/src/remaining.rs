@@ -65,7 +65,7 @@ impl<'m> Remaining<'m> {
         let plain: Vec<Group> = groups.iter().filter(|group| group.has_plain_files).cloned().collect();
         let restarts = |name: &String| {
             let mut members =
-                plain.iter().filter(|group| group.name == *name).flat_map(|group| &group.members);
+                plain.iter().filter(|group| group.name == *name).flat_map(|group| group.members.iter());
             members.any(|member| !member.work.restart.is_empty() || !member.work.blockers.is_empty())
         };
         self.restarts = plan(&plain, &Goal::Everything);

@@ -13,7 +13,7 @@ use cachewright_change::{Risk, Subject};
 use cachewright_diagnostic::escape::{escape_controls_inline, markdown};
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, ERROR_STYLE, TerminalText};
-use cachewright_diagnostic::{Sources, pluralize};
+use cachewright_diagnostic::{Sources, first_of, pluralize};
 use cachewright_live::TrustedServers;
 use cachewright_servers::value::format_bytes;
 use serde::Serialize;
@@ -21,6 +21,9 @@ use serde::Serialize;
 use crate::lines::{Line, fold};
 use crate::step::Blocker;
 use crate::{Goal, Group, Operation, Remaining, RestoreStep, Step, Transfer, Update, Warning};
+
+/// How many nodes a line of a plan names. JSON has all of them.
+const MAX_NAMES: usize = 50;
 
 /// Describes a step in one line, without the name of its group: `restart a for databases`.
 pub fn describe(step: &Step) -> String {
@@ -153,17 +156,24 @@ fn list(items: impl Iterator<Item = impl ToString>) -> String {
 /// The text of a line in a plan, without its number and its risks.
 fn describe_line(line: &Line, plan: &[Step]) -> String {
     let steps = &plan[line.steps()];
-    let text = match (line, steps) {
-        (Line::Steps(_), [step]) => describe(step),
-        (Line::Steps(_), _) => {
-            let nodes: Vec<String> = steps.iter().map(|step| step.nodes.join(", ")).collect();
-            describe_operation(&steps[0].operation, &format!("{} (one at a time)", nodes.join(", ")))
+    // A person has to act on each node of a manual step.
+    let limit = if matches!(steps[0].operation, Operation::Manual(_)) { usize::MAX } else { MAX_NAMES };
+    let text = match line {
+        Line::Steps(_) => {
+            let nodes: Vec<&str> = steps.iter().flat_map(|step| &step.nodes).map(String::as_str).collect();
+            let pace = if steps.len() > 1 { " (one at a time)" } else { "" };
+            describe_operation(&steps[0].operation, &(first_of(&nodes, limit) + pace))
         }
-        (Line::Repetitions { pattern, .. }, _) => {
-            let repetitions: Vec<String> =
-                steps.chunks(pattern.len()).map(|steps| involved_nodes(steps).join(" and ")).collect();
+        Line::Repetitions { pattern, .. } => {
+            let repetitions = steps.chunks(pattern.len());
+            let unnamed = repetitions.len().saturating_sub(limit);
+            let mut named: Vec<String> =
+                repetitions.take(limit).map(|steps| involved_nodes(steps).join(" and ")).collect();
+            if unnamed > 0 {
+                named.push(format!("and {unnamed} more"));
+            }
             let noun = if pattern.len() == 1 { "step" } else { "steps" };
-            format!("repeat {noun} {} for each of: {}", step_numbers(pattern), repetitions.join("; "))
+            format!("repeat {noun} {} for each of: {}", step_numbers(pattern), named.join("; "))
         }
     };
     format!("{}: {text}{}", steps[0].group, describe_transfers(steps))
@@ -171,16 +181,12 @@ fn describe_line(line: &Line, plan: &[Step]) -> String {
 
 /// The nodes and peers of some steps, each once.
 pub(crate) fn involved_nodes(steps: &[Step]) -> Vec<&str> {
-    let mut names: Vec<&str> = Vec::new();
-    for step in steps {
-        // The peer comes first, because it is mostly the source: "from a to b".
-        for name in peer(&step.operation).into_iter().chain(step.nodes.iter().map(String::as_str)) {
-            if !names.contains(&name) {
-                names.push(name);
-            }
-        }
-    }
-    names
+    let mut seen = BTreeSet::new();
+    // The peer comes first, because it is mostly the source: "from a to b".
+    let names = steps
+        .iter()
+        .flat_map(|step| peer(&step.operation).into_iter().chain(step.nodes.iter().map(String::as_str)));
+    names.filter(|name| seen.insert(*name)).collect()
 }
 
 /// The other server of a switchover, of replication, or of moving slots.

@@ -2,6 +2,8 @@
 //! servers.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use cachewright_live::{Link, Role};
 use cachewright_model::Slots;
@@ -13,10 +15,12 @@ use crate::group::{
 use crate::stages::Stage;
 use crate::step::{Blocker, Operation, Step};
 
-/// Changes the groups as the step will change the servers.
-pub(crate) fn simulate(groups: &mut [Group], step: &Step) {
+/// Changes the groups as a step of the group at `index` will change the servers.
+pub(crate) fn simulate(groups: &mut [Group], index: usize, step: &Step) {
+    if matches!(step.operation, Operation::Meet) {
+        groups[index].meet(&step.nodes);
+    }
     for node in &step.nodes {
-        let Some(index) = groups.iter().position(|group| group.name == step.group) else { return };
         update_sentinel(groups, index, node, &step.operation);
         groups[index].apply(node, &step.operation);
     }
@@ -116,7 +120,6 @@ impl Group {
             Operation::Announce => self.announce(name),
             Operation::Monitor { .. } | Operation::ResetSentinel => self.renew_view(name),
 
-            Operation::Meet => self.meet(name),
             Operation::ResetNode | Operation::Detach | Operation::Forget => self.update(name, leave_cluster),
             Operation::AssignSlots(slots) | Operation::ReturnSlots { slots, .. } => {
                 self.assign_slots(name, slots);
@@ -127,13 +130,18 @@ impl Group {
                 member.cluster.get_or_insert_default().is_migrating_atomically = false;
             }),
 
-            Operation::Manual(_) | Operation::Wait | Operation::Restore(_) | Operation::StopSentinels => {}
+            // All nodes of a step meet at once.
+            Operation::Meet
+            | Operation::Manual(_)
+            | Operation::Wait
+            | Operation::Restore(_)
+            | Operation::StopSentinels => {}
         }
     }
 
     fn update(&mut self, name: &str, change: impl FnOnce(&mut Member)) {
-        if let Some(member) = self.members.iter_mut().find(|member| member.name == name) {
-            change(member);
+        if let Some(position) = self.members.position(name) {
+            change(&mut self.members[position]);
         }
     }
 
@@ -224,25 +232,32 @@ impl Group {
         }
     }
 
-    /// Makes a node and all nodes of the cluster know each other.
-    fn meet(&mut self, name: &str) {
-        // `seed` compares all pairs of nodes, which takes too long to do for each new one.
-        let others = self.members.iter_mut().filter(|member| member.is_running() && member.name != name);
-        let known = others.min_by_key(|member| {
-            Reverse((member.cluster.as_ref().map_or(1, |state| state.view.len()), member.has_slots()))
-        });
-        let Some(view) = known.map(|member| cluster_state(member).view.clone()) else { return };
+    /// Makes some nodes and all nodes of the cluster know each other.
+    fn meet(&mut self, names: &[String]) {
+        let joining: BTreeSet<&String> = names.iter().collect();
+        let others =
+            self.members.iter_mut().filter(|member| member.is_running() && !joining.contains(&member.name));
+        let known = others.min_by_key(|member| Reverse((member.known_nodes().max(1), member.has_slots())));
+        let (Some(known), [_, ..]) = (known, names) else { return };
+        let view = Arc::clone(&cluster_state(known).view);
         // The servers see to it that each primary has an epoch of its own.
-        let epoch = view.values().map(|peer| peer.epoch).max().unwrap_or(0) + 1;
-        let peer = PeerView { epoch, is_reachable: true, ..PeerView::default() };
-        let Some(own) = self.members.iter_mut().find(|member| member.name == name).map(cluster_state) else {
-            return;
-        };
-        own.view.clone_from(&view);
-        let id = own.id.clone();
+        let last_epoch = view.values().map(|peer| peer.epoch).max().unwrap_or(0);
+        let mut new_peers = BTreeMap::new();
+        for (name, epoch) in names.iter().zip(last_epoch + 1..) {
+            self.update(name, |member| {
+                let own = cluster_state(member);
+                own.view = Arc::clone(&view);
+                new_peers
+                    .insert(own.id.clone(), PeerView { epoch, is_reachable: true, ..PeerView::default() });
+            });
+        }
+        let mut joined = Arc::clone(&view);
+        Arc::make_mut(&mut joined).extend(new_peers.clone());
         for state in self.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
-            if state.id == id || view.contains_key(&state.id) {
-                state.view.insert(id.clone(), peer.clone());
+            if Arc::ptr_eq(&state.view, &view) {
+                state.view = Arc::clone(&joined);
+            } else if view.contains_key(&state.id) {
+                Arc::make_mut(&mut state.view).extend(new_peers.clone());
             }
         }
     }
@@ -250,7 +265,9 @@ impl Group {
     /// Makes a node the only owner of some slots.
     fn assign_slots(&mut self, owner: &str, slots: &Slots) {
         for state in self.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
-            state.slots = state.slots.difference(slots);
+            if state.slots.overlaps(slots) {
+                state.slots = state.slots.difference(slots);
+            }
         }
         self.update(owner, |member| {
             let own = &mut cluster_state(member).slots;
@@ -316,7 +333,7 @@ fn cluster_state(member: &mut Member) -> &mut ClusterState {
     let id = &member.name;
     member.cluster.get_or_insert_with(|| {
         let view = [(id.clone(), PeerView { is_reachable: true, ..PeerView::default() })].into();
-        ClusterState { id: id.clone(), view, ..ClusterState::default() }
+        ClusterState { id: id.clone(), view: Arc::new(view), ..ClusterState::default() }
     })
 }
 

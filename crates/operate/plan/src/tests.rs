@@ -19,6 +19,7 @@ mod takeover;
 mod untrusted;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use cachewright_change::Risk;
 use cachewright_live::{Link, Role, SetProblem};
@@ -61,7 +62,7 @@ fn replicated() -> Group {
     Group {
         name: "cache".to_owned(),
         kind: GroupKind::Replicated { initial_primary: "a".to_owned() },
-        members: vec![primary("a"), replica("b", "a"), replica("c", "a")],
+        members: [primary("a"), replica("b", "a"), replica("c", "a")].into(),
         replica_of: None,
         sentinel_group: None,
         watchers: Vec::new(),
@@ -111,14 +112,14 @@ fn cluster(shards: &[(&str, Slots, Slots)]) -> Group {
         let peer = PeerView { epoch, slots: current.clone(), is_reachable: true, ..PeerView::default() };
         view.insert((*name).to_owned(), peer);
     }
-    let mut members = Vec::new();
+    let mut members = crate::Members::default();
     let mut declared = Vec::new();
     for (name, current, wanted) in shards {
         let state = ClusterState {
             id: (*name).to_owned(),
             is_ok: true,
             slots: current.clone(),
-            view: view.clone(),
+            view: Arc::new(view.clone()),
             ..ClusterState::default()
         };
         members.push(Member { cluster: Some(state), ..primary(name) });
@@ -148,7 +149,7 @@ fn with_replica(mut group: Group, name: &str, of: &str) -> Group {
     group.members.push(Member { cluster: Some(state), ..replica(name, of) });
     let peer = PeerView { primary_id: Some(of.to_owned()), is_reachable: true, ..PeerView::default() };
     for state in group.members.iter_mut().filter_map(|member| member.cluster.as_mut()) {
-        state.view.insert(name.to_owned(), peer.clone());
+        Arc::make_mut(&mut state.view).insert(name.to_owned(), peer.clone());
     }
     if let GroupKind::Cluster(shards) = &mut group.kind {
         shards.iter_mut().find(|shard| shard.members[0] == of).unwrap().members.push(name.to_owned());
@@ -218,7 +219,7 @@ fn without_sentinel_the_primary_gets_its_role_back_even_after_an_interruption() 
     // The run is interrupted after the first switchover.
     let stand_in = Member { priority: group.temporary_primary_priority("a"), ..primary("b") };
     group.members[0].role = follows("b");
-    group.members.splice(1.., [stand_in, replica("c", "b")]);
+    group.members[1..].clone_from_slice(&[stand_in, replica("c", "b")]);
     assert_eq!(outline(&group), rest);
 }
 
@@ -358,7 +359,7 @@ fn an_open_slot_is_finished_first() {
 fn the_target_of_a_move_need_not_know_who_owns_the_open_slot() {
     let mut group = two_shards(["a", "b"]);
     let target = group.members[1].cluster.as_mut().unwrap();
-    target.view.get_mut("a").unwrap().slots = slots(0..8191);
+    Arc::make_mut(&mut target.view).get_mut("a").unwrap().slots = slots(0..8191);
     assert!(group.check(&[Condition::Agreed], &[]).is_err());
 
     let importing = OpenSlot { slot: 8191, is_migrating: false, peer: Some("a".to_owned()) };

@@ -79,10 +79,7 @@ pub(crate) fn unique(messages: impl Iterator<Item = Message>) -> Vec<Message> {
 
 /// Joins node names with commas. A long list ends with a count, such as `and 2 more`.
 pub fn list_nodes(nodes: &[String]) -> String {
-    match nodes.split_at(nodes.len().min(MAX_LISTED_NODES)) {
-        (listed, []) => listed.join(", "),
-        (listed, rest) => format!("{} and {} more", listed.join(", "), rest.len()),
-    }
+    crate::first_of(nodes, MAX_LISTED_NODES)
 }
 
 #[cfg(test)]

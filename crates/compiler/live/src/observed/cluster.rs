@@ -118,6 +118,12 @@ impl ClusterNodes {
         &self.all[self.own_index]
     }
 
+    /// Whether both have one copy of the same lines, as all nodes of a cluster have in `diff`. Work on those lines then needs
+    /// to be done only once.
+    pub fn shares_lines(&self, other: &ClusterNodes) -> bool {
+        Arc::ptr_eq(&self.all, &other.all)
+    }
+
     /// Whether it lists the node that has reported `other`.
     pub(super) fn knows(&self, other: &ClusterNodes) -> bool {
         self.all.iter().any(|node| node.id == other.myself().id)

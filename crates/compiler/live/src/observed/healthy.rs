@@ -30,13 +30,22 @@ struct Healthy<'m> {
     deployment: &'m Deployment,
     /// For each node, the index of its primary. That is its own if it is one.
     primaries: Vec<usize>,
+    /// For each node, the indexes of its replicas.
+    replicas: Vec<Vec<usize>>,
 }
 
 impl<'m> Healthy<'m> {
     fn new(model: &'m Model, deployment: &'m Deployment) -> Self {
-        let primaries =
-            (0..deployment.nodes.len()).map(|index| deployment.topology.primary_and_shard(index).0);
-        Healthy { model, deployment, primaries: primaries.collect() }
+        let count = deployment.nodes.len();
+        let primaries: Vec<usize> =
+            (0..count).map(|index| deployment.topology.primary_and_shard(index).0).collect();
+        let mut replicas = vec![Vec::new(); count];
+        for (index, &primary) in primaries.iter().enumerate() {
+            if index != primary && deployment.replica_of.is_none() {
+                replicas[primary].push(index);
+            }
+        }
+        Healthy { model, deployment, primaries, replicas }
     }
 
     fn node(&self, index: usize) -> AnyNode<'m> {
@@ -55,10 +64,7 @@ impl<'m> Healthy<'m> {
     }
 
     fn replicas(&self, primary: usize) -> impl Iterator<Item = Instance> {
-        let indexes = (0..self.primaries.len()).filter(move |&index| {
-            index != primary && self.primaries[index] == primary && self.deployment.replica_of.is_none()
-        });
-        indexes.map(|index| self.instance(index))
+        self.replicas[primary].iter().map(|index| self.instance(*index))
     }
 
     fn state(&self, index: usize, cluster: Option<Arc<[ClusterNode]>>) -> NodeState {

@@ -1,8 +1,6 @@
 //! Chooses the primary of a replicated set, and a node that represents a cluster. The planner also calls these functions,
 //! for the states that it simulates.
 
-use std::cmp::Reverse;
-
 use super::Role;
 
 /// A server of the set.
@@ -70,14 +68,26 @@ pub fn choose_primary<'a>(servers: &[Contender<'a>]) -> Option<&'a str> {
 
 /// A node of the real cluster. A new or reset node is a cluster of its own, so the real one is the largest group of nodes
 /// that know each other. Of several such nodes, it is the first with slots, or else the first.
+///
+/// `known` is the number of nodes that one knows, including itself.
 pub fn choose_seed<'n, N>(
     nodes: &[&'n N],
     knows: impl Fn(&N, &N) -> bool,
+    known: impl Fn(&N) -> usize,
     has_slots: impl Fn(&N) -> bool,
 ) -> Option<&'n N> {
-    // `max_by_key` would return the last of equal nodes, and not the first.
-    nodes.iter().copied().min_by_key(|node| {
+    let mut seed = None;
+    let mut best = None;
+    for &node in nodes {
+        // In a healthy cluster, this spares the count for all nodes after the first primary.
+        if Some((known(node), has_slots(node))) <= best {
+            continue;
+        }
         let peers = nodes.iter().filter(|other| knows(node, other) && knows(other, node)).count();
-        Reverse((peers, has_slots(node)))
-    })
+        if Some((peers, has_slots(node))) > best {
+            best = Some((peers, has_slots(node)));
+            seed = Some(node);
+        }
+    }
+    seed
 }

@@ -5,7 +5,7 @@
 //! try the address and an ID: the *run ID* of a process, the *cluster ID* of a node, or the *replication ID* that a
 //! primary shares with its connected replicas. A *vote* is one sentinel naming a member as the primary.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_model::peers::{Address, Endpoint, Resolver};
 use cachewright_model::{AnyNode, Deployment, Model, Topology};
@@ -20,6 +20,9 @@ use super::{
 #[derive(Debug, Clone)]
 pub struct ObservedSet<'a> {
     members: Vec<SetMember<'a>>,
+    /// The index in `members` of each name, and of each ID that a member has reported as its own.
+    by_name: BTreeMap<String, usize>,
+    by_cluster_id: BTreeMap<&'a str, usize>,
     /// Resolves a reported address to an index in `members`.
     resolver: Resolver,
     votes: Vec<Vote>,
@@ -81,7 +84,15 @@ impl MonitoredSet<'_> {
 impl<'a> ObservedSet<'a> {
     pub fn new(members: Vec<SetMember<'a>>) -> Self {
         let resolver = Resolver::new(members.iter().map(|member| member.endpoint.clone()).collect());
-        ObservedSet { members, resolver, votes: Vec::new() }
+        let mut by_name = BTreeMap::new();
+        let mut by_cluster_id = BTreeMap::new();
+        for (index, member) in members.iter().enumerate() {
+            by_name.entry(member.name.clone()).or_insert(index);
+            if let Some(nodes) = member.observed.and_then(Observed::cluster_nodes) {
+                by_cluster_id.entry(nodes.myself().id.as_str()).or_insert(index);
+            }
+        }
+        ObservedSet { members, by_name, by_cluster_id, resolver, votes: Vec::new() }
     }
 
     /// The nodes of a deployment. `observed` gives the state of one of them, or of one of its sentinels.
@@ -164,7 +175,7 @@ impl<'a> ObservedSet<'a> {
     }
 
     pub fn member(&self, name: &str) -> Option<&SetMember<'a>> {
-        self.members.iter().find(|member| member.name == name)
+        Some(&self.members[*self.by_name.get(name)?])
     }
 
     /// The member that `client` reaches at an address.
@@ -190,13 +201,15 @@ impl<'a> ObservedSet<'a> {
         let views: Vec<&'a ClusterNodes> =
             self.members.iter().filter_map(|member| member.observed?.cluster_nodes()).collect();
         let has_slots = |view: &ClusterNodes| !view.myself().slots.0.is_empty();
-        let Some(seed) = choose_seed(&views, ClusterNodes::knows, has_slots) else { return BTreeSet::new() };
+        let Some(seed) = choose_seed(&views, ClusterNodes::knows, |view| view.all().len(), has_slots) else {
+            return BTreeSet::new();
+        };
         let joined = views.into_iter().filter(|view| view.knows(seed) && seed.knows(view));
         joined.map(|view| view.myself().id.as_str()).collect()
     }
 
     fn with_cluster_id(&self, id: &str) -> Option<&SetMember<'a>> {
-        self.members.iter().find(|member| member.cluster_node().is_some_and(|node| node.id == id))
+        Some(&self.members[*self.by_cluster_id.get(id)?])
     }
 
     /// `None` if the member did not answer, or its role is unknown.
@@ -217,6 +230,8 @@ impl<'a> ObservedSet<'a> {
         let mut candidates = entries.iter().filter(|entry| replica.endpoint.has_port(entry.port));
         let exact = candidates
             .clone()
+            // This is much cheaper than finding the best of all members for each entry.
+            .filter(|entry| replica.endpoint.is_at(&primary.endpoint, &entry.address()))
             .find(|entry| self.listed_member(primary, entry).is_some_and(|member| member.name == name));
         // A replica that announces nothing is listed with the address that its connection comes from.
         exact.or_else(|| candidates.find(|entry| self.listed_member(primary, entry).is_none()))
@@ -253,8 +268,15 @@ impl<'a> ObservedSet<'a> {
     /// higher epoch.
     pub fn deposed_in_cluster(&self) -> Vec<(&SetMember<'a>, &SetMember<'a>)> {
         let mut pairs = Vec::new();
+        let mut reaches_all: Option<&ClusterNodes> = None;
         for successor in &self.members {
             let Some(view) = successor.observed.and_then(Observed::cluster_nodes) else { continue };
+            if reaches_all.is_some_and(|other| other.shares_lines(view))
+                || view.all().iter().all(ClusterNode::is_reachable)
+            {
+                reaches_all = Some(view);
+                continue;
+            }
             let new = view.myself();
             for line in view.others().filter(|line| !line.is_reachable()) {
                 let is_deposed = |old: &ClusterNode| {

@@ -112,7 +112,7 @@ impl Fleet<'_> {
 
     /// Whether a selected server gave no usable reply, although it is not known to be stopped.
     pub fn has_unresponsive_server(&self) -> bool {
-        let mut members = self.groups.iter().flat_map(|group| &group.members);
+        let mut members = self.groups.iter().flat_map(|group| group.members.iter());
         members.any(|member| {
             member.is_selected && matches!(member.status, cachewright_plan::Status::Unresponsive(_))
         })

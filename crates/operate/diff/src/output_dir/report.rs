@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anstyle::{AnsiColor, Style};
 use cachewright_diagnostic::escape::escape_controls_inline;
-use cachewright_diagnostic::{closest_match, pluralize};
+use cachewright_diagnostic::{closest_match, first_of, pluralize};
 use cachewright_render::output_dir::{FileOrigin, OutputComparison, VersionChange};
 use cachewright_render::{Artifact, MANIFEST};
 use similar::ChangeTag;
@@ -106,7 +106,7 @@ pub fn summary(dir: &Path, comparison: &OutputComparison<'_>) -> String {
     let edited: Vec<&str> = comparison.overwritten_paths(FileOrigin::Edited).collect();
     if !edited.is_empty() {
         let files = pluralize(edited.len(), "file");
-        let paths = join_first(&edited, MAX_PATHS_PER_CHANGE);
+        let paths = first_of(&edited, MAX_PATHS_PER_CHANGE);
         let _ = writeln!(
             out,
             "warning: {files} had been changed by hand, and these changes were overwritten: {paths}"
@@ -139,7 +139,7 @@ pub fn summary(dir: &Path, comparison: &OutputComparison<'_>) -> String {
 pub fn hazard_warnings(dir: &Path, comparison: &OutputComparison<'_>) -> String {
     let mut out = String::new();
     for (hazard, paths) in data_hazards(comparison) {
-        let paths = dir.join(join_first(&paths, 1));
+        let paths = dir.join(first_of(&paths, 1));
         let _ =
             writeln!(out, "warning: {}: `{}` changed: {}", paths.display(), hazard.setting, hazard.warning);
     }
@@ -175,14 +175,5 @@ pub fn unknown_file(path: &str, files: &[Artifact]) -> String {
 
 /// The error message for a name that several rendered files have.
 pub fn ambiguous_file(name: &str, paths: &[&str]) -> String {
-    format!("the spec renders several `{name}`: choose one of {}", join_first(paths, MAX_PATHS_PER_CHANGE))
-}
-
-/// `a, b and 3 more`.
-fn join_first(paths: &[&str], limit: usize) -> String {
-    if paths.len() > limit {
-        format!("{} and {} more", paths[..limit].join(", "), paths.len() - limit)
-    } else {
-        paths.join(", ")
-    }
+    format!("the spec renders several `{name}`: choose one of {}", first_of(paths, MAX_PATHS_PER_CHANGE))
 }

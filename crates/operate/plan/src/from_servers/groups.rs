@@ -7,6 +7,7 @@
 //! server runs on and rewrites.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use cachewright_change::running::NodeReport;
 use cachewright_live::{
@@ -14,7 +15,7 @@ use cachewright_live::{
     Role,
 };
 use cachewright_model::peers::{Address, Endpoint};
-use cachewright_model::{AnyNode, Model, Monitor, SLOT_COUNT, ServerConfig, Topology};
+use cachewright_model::{AnyNode, Deployment, Model, Monitor, SLOT_COUNT, ServerConfig, sentinels_dir};
 use cachewright_render::NodeLayout;
 use cachewright_servers::names::{
     CLIENT_RECONFIG_SCRIPT, CLUSTER_DATABASES, MIN_REPLICAS_TO_WRITE, RDB_DEL_SYNC_FILES, REPLICA_ANNOUNCED,
@@ -25,6 +26,7 @@ use super::unknown::{untrusted_member, with_untrusted_members};
 use super::{ObservedNode, UnitState};
 use crate::group::{
     Activity, ClusterState, Group, Member, OpenSlot, PeerView, PrimaryLink, SentinelView, Status, Watcher,
+    declared_monitor,
 };
 use crate::step::{Blocker, Operation, Step};
 use crate::{Evictable, Goal, plan};
@@ -51,7 +53,7 @@ pub fn for_drift<'m>(
     let mut groups = groups(model, &all);
     // Assume that untrusted cluster nodes are running: `apply` may find their units on the hosts, and then needs no
     // `--trust`.
-    for member in groups.iter_mut().flat_map(|group| &mut group.members) {
+    for member in groups.iter_mut().flat_map(|group| group.members.iter_mut()) {
         if member.is_untrusted() && member.cluster.is_some() {
             member.status = Status::Running;
         }
@@ -89,22 +91,33 @@ fn unplannable_groups(model: &Model, reports: &[NodeReport<'_>]) -> BTreeSet<Str
 
 /// Builds the group of each deployment or sentinel set that has a server in `all`.
 pub fn groups(model: &Model, all: &[ObservedNode<'_>]) -> Vec<Group> {
-    let mut names: Vec<&String> = Vec::new();
+    let mut names: Vec<&str> = Vec::new();
+    let mut by_group = ByGroup::new();
     for server in all {
-        if !names.contains(&&server.group) {
+        let servers = by_group.entry(&server.group).or_default();
+        if servers.is_empty() {
             names.push(&server.group);
         }
+        servers.push(server);
     }
-    names.into_iter().map(|name| build_group(model, all, name)).collect()
+    let deployments: BTreeMap<String, &Deployment> =
+        model.deployments.iter().map(|deployment| (deployment.dir_name(), deployment)).collect();
+    names
+        .into_iter()
+        .map(|name| build_group(model, &by_group, name, deployments.get(name).copied()))
+        .collect()
 }
+
+/// The servers of each group, by its name.
+type ByGroup<'a, 'm> = BTreeMap<&'a str, Vec<&'a ObservedNode<'m>>>;
 
 /// Builds one group: its members, their cluster states, its watchers, and the servers that were reported but not
 /// contacted.
-fn build_group(model: &Model, all: &[ObservedNode<'_>], name: &str) -> Group {
-    let mut group = Group::new(model, name);
+fn build_group(model: &Model, all: &ByGroup<'_, '_>, name: &str, deployment: Option<&Deployment>) -> Group {
+    let mut group = Group::new(name, deployment);
     let observed = Servers::in_group(all, name);
     // Primaries that replicas name, but that were not observed. They become members, so that roles can refer to them.
-    let outside_primary = model.deployment(name).and_then(|deployment| deployment.replica_of.as_ref());
+    let outside_primary = deployment.and_then(|deployment| deployment.replica_of.as_ref());
     let upstreams = match outside_primary {
         Some(Address { host, port }) => {
             let member = Address::new(host, *port).to_string();
@@ -126,8 +139,8 @@ fn build_group(model: &Model, all: &[ObservedNode<'_>], name: &str) -> Group {
     }
 
     let mut unknown = servers.unknown_replicas();
-    if let Some((set, master_name)) = Group::monitor(model, name) {
-        let sentinels = Servers::in_group(all, &set);
+    if let Some(monitor) = deployment.and_then(declared_monitor) {
+        let sentinels = Servers::in_group(all, &sentinels_dir(&monitor.sentinel_set));
         let mut declared: Vec<_> =
             sentinels.nodes.iter().filter(|sentinel| sentinel.node.is_some()).collect();
         // Leave out the sentinels on hosts that `--without` names, unless that is all of them. Without any watcher,
@@ -135,23 +148,13 @@ fn build_group(model: &Model, all: &[ObservedNode<'_>], name: &str) -> Group {
         if !declared.iter().all(|sentinel| sentinel.is_absent) {
             declared.retain(|sentinel| !sentinel.is_absent);
         }
-        let monitor = declared_monitor(model, name);
-        group.watchers = declared
-            .iter()
-            .map(|sentinel| servers.watcher(sentinel, master_name, monitor, &sentinels))
-            .collect();
-        unknown.extend(servers.unknown_to_sentinels(&sentinels, master_name));
+        group.watchers =
+            declared.iter().map(|sentinel| servers.watcher(sentinel, monitor, &sentinels)).collect();
+        unknown.extend(servers.unknown_to_sentinels(&sentinels, &monitor.master_name));
     }
     group.unknown = with_untrusted_members(unknown, &group);
 
     group
-}
-
-fn declared_monitor<'m>(model: &'m Model, deployment: &str) -> Option<&'m Monitor> {
-    match &model.servers().find(|other| other.name.value == deployment)?.topology {
-        Topology::Sentinel { monitor, .. } => Some(monitor),
-        _ => None,
-    }
 }
 
 /// The servers of one group.
@@ -161,8 +164,8 @@ pub(super) struct Servers<'a, 'm> {
 }
 
 impl<'a, 'm> Servers<'a, 'm> {
-    fn in_group(all: &'a [ObservedNode<'m>], group: &str) -> Self {
-        Servers::new(all.iter().filter(|server| server.group == group).collect())
+    fn in_group(all: &ByGroup<'a, 'm>, group: &str) -> Self {
+        Servers::new(all.get(group).cloned().unwrap_or_default())
     }
 
     fn new(nodes: Vec<&'a ObservedNode<'m>>) -> Self {
@@ -276,9 +279,10 @@ impl<'a, 'm> Servers<'a, 'm> {
         let lines = self.assign_cluster_lines(group);
         let names_by_id: BTreeMap<String, String> = lines
             .iter()
-            .zip(&group.members)
+            .zip(group.members.iter())
             .filter_map(|(line, member)| Some((line.as_ref()?.id.clone(), member.name.clone())))
             .collect();
+        let views = self.views();
         for (index, member) in group.members.iter_mut().enumerate() {
             // A cluster node saves its role in `nodes.conf` by itself.
             member.has_unsaved_role = false;
@@ -295,8 +299,21 @@ impl<'a, 'm> Servers<'a, 'm> {
             };
             // The members are in the order of `self.nodes`, followed by those that only the cluster knows.
             let observed = self.nodes.get(index).and_then(|server| server.state.observed());
-            member.cluster = Some(cluster_state(line, observed, &names_by_id));
+            let view = views.get(index).cloned().unwrap_or_default();
+            member.cluster = Some(ClusterState { view, ..cluster_state(line, observed, &names_by_id) });
         }
+    }
+
+    /// The [`ClusterState::view`] of each server.
+    fn views(&self) -> Vec<Arc<BTreeMap<String, PeerView>>> {
+        let mut last: Option<(&ClusterNodes, Arc<_>)> = None;
+        let views = self.nodes.iter().map(|server| {
+            let Some(nodes) = server.cluster_nodes() else { return Arc::default() };
+            last.take_if(|(other, _)| !other.shares_lines(nodes));
+            let view = || nodes.all().iter().map(|line| (line.id.clone(), peer_view(line))).collect();
+            Arc::clone(&last.get_or_insert_with(|| (nodes, Arc::new(view()))).1)
+        });
+        views.collect()
     }
 
     /// The nodes of the cluster by ID, each with the endpoint of a server that lists it.
@@ -304,7 +321,13 @@ impl<'a, 'm> Servers<'a, 'm> {
     /// The declared servers define what the cluster is. Leaving servers only count if slots are missing otherwise.
     fn known_cluster_nodes(&self) -> BTreeMap<&'a str, (&'a Endpoint, &'a ClusterNode)> {
         let mut known = BTreeMap::new();
-        for server in self.nodes.iter().copied().filter(|server| server.node.is_some()) {
+        let declared: Vec<_> = self
+            .nodes
+            .iter()
+            .copied()
+            .filter(|server| server.node.is_some() && server.cluster_nodes().is_some())
+            .collect();
+        for &server in declared.chunk_by(|a, b| share_cluster_lines(a, b)).filter_map(<[_]>::last) {
             let nodes = server.cluster_nodes().into_iter().flat_map(ClusterNodes::all);
             known.extend(nodes.map(|node| (node.id.as_str(), (&server.endpoint, node))));
         }
@@ -340,10 +363,8 @@ impl<'a, 'm> Servers<'a, 'm> {
         }
 
         // Each remaining node is a server that did not answer, or else becomes a new member.
-        for (reporter, node) in known.into_values() {
-            if lines.iter().flatten().any(|line| line.id == node.id) {
-                continue;
-            }
+        let answered: BTreeSet<&str> = lines.iter().flatten().map(|line| line.id.as_str()).collect();
+        for (reporter, node) in known.into_values().filter(|(_, node)| !answered.contains(node.id.as_str())) {
             let matching = self.set.cluster_member(reporter, node);
             let silent_server = (0..self.nodes.len()).find(|&index| {
                 lines[index].is_none() && matching.is_some_and(|member| member.name == self.nodes[index].name)
@@ -389,16 +410,14 @@ impl<'a, 'm> Servers<'a, 'm> {
     fn watcher(
         &self,
         sentinel: &ObservedNode<'_>,
-        master_name: &str,
-        declared: Option<&Monitor>,
+        declared: &Monitor,
         sentinels: &Servers<'_, '_>,
     ) -> Watcher {
-        let wanted_quorum =
-            declared.and_then(|monitor| usize::try_from(monitor.quorum.value).ok()).unwrap_or(0);
+        let wanted_quorum = usize::try_from(declared.quorum.value).unwrap_or(0);
         // An idle sentinel, such as the one that Debian's package starts, only watches its own host. Its view is
         // ignored.
         let observed = if sentinel.is_idle_sentinel() { None } else { sentinel.state.observed() };
-        let monitored = observed.and_then(|observed| observed.monitor(master_name));
+        let monitored = observed.and_then(|observed| observed.monitor(&declared.master_name));
         Watcher {
             name: sentinel.name.clone(),
             is_selected: sentinel.is_selected,
@@ -406,8 +425,7 @@ impl<'a, 'm> Servers<'a, 'm> {
             is_new: sentinel.on_host.as_ref().is_some_and(|host| host.is_new),
             quorum: monitored.and_then(|monitored| monitored.quorum).unwrap_or(wanted_quorum),
             wanted_quorum,
-            has_reconfig_script: declared
-                .is_some_and(|monitor| monitor.settings.get(CLIENT_RECONFIG_SCRIPT).is_some()),
+            has_reconfig_script: declared.settings.get(CLIENT_RECONFIG_SCRIPT).is_some(),
             view: monitored.map(|monitored| self.sentinel_view(sentinel, monitored, sentinels)),
         }
     }
@@ -491,7 +509,7 @@ fn untrusted_cluster_member(group: &Group, reporter: &Endpoint, node: &ClusterNo
     }
 }
 
-/// `observed` is what the node of `line` has reported itself, if it has answered.
+/// The state of a node, without its view. `observed` is what the node of `line` has reported itself, if it has answered.
 fn cluster_state(
     line: &ClusterNode,
     observed: Option<&Observed>,
@@ -503,15 +521,18 @@ fn cluster_state(
         is_migrating: open.is_migrating,
         peer: names_by_id.get(&open.peer_id).cloned(),
     });
-    let known_nodes = observed.and_then(Observed::cluster_nodes).into_iter().flat_map(ClusterNodes::all);
     ClusterState {
         id: line.id.clone(),
         is_ok: cluster.is_some_and(|cluster| cluster.health.as_ref().is_ok_and(|health| health.is_ok)),
         slots: line.slots.clone(),
         is_migrating_atomically: observed.is_some_and(Observed::is_migrating_atomically),
         open_slots: open_slots.collect(),
-        view: known_nodes.map(|node| (node.id.clone(), peer_view(node))).collect(),
+        view: Arc::default(),
     }
+}
+
+fn share_cluster_lines(a: &ObservedNode<'_>, b: &ObservedNode<'_>) -> bool {
+    a.cluster_nodes().zip(b.cluster_nodes()).is_some_and(|(a, b)| a.shares_lines(b))
 }
 
 fn peer_view(node: &ClusterNode) -> PeerView {

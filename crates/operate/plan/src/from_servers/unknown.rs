@@ -5,6 +5,9 @@
 //! `Servers::set` finds the observed server behind an address. `seen_from_outside` replaces a loopback address in a
 //! report with the address of the server that has made the report.
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+
 use cachewright_live::{Address, ListedReplica, Role};
 use cachewright_model::{Model, peers};
 
@@ -48,17 +51,23 @@ impl<'m> Servers<'_, 'm> {
     /// The unknown replicas that servers list. Cluster nodes are skipped, because their replicas become members by ID.
     pub(super) fn unknown_replicas(&self) -> Vec<Address> {
         let mut found = Vec::new();
+        let known_replicas = LazyCell::new(|| {
+            let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+            for server in &self.nodes {
+                if let Some(Role::Replica { primary: Some(primary), .. }) = self.set.role(&server.name) {
+                    *counts.entry(primary).or_default() += 1;
+                }
+            }
+            counts
+        });
         for server in self.nodes.iter().filter(|server| server.cluster_nodes().is_none()) {
             let Some(observed) = server.state.observed() else { continue };
             // `redis-cli --rdb` is listed without a port.
             let listed: Vec<&ListedReplica> =
                 observed.replicas().iter().filter(|entry| entry.port != 0).collect();
-            let known_replicas = self.nodes.iter().filter(|other| {
-                self.set.role(&other.name).is_some_and(|role| role.primary() == Some(&server.name))
-            });
             // Compare the counts first: a replica that announces nothing is listed with the address that its connection
             // comes from, which may not be the one that we know.
-            if listed.len() <= known_replicas.count() {
+            if listed.len() <= known_replicas.get(&server.name).copied().unwrap_or(0) {
                 continue;
             }
             for address in listed.into_iter().map(ListedReplica::address) {
@@ -106,7 +115,7 @@ pub(super) fn untrusted_member(server: &ObservedNode<'_>) -> Member {
 
 /// Adds the addresses of the members that were not contacted, and sorts all.
 pub(super) fn with_untrusted_members(mut addresses: Vec<Address>, group: &Group) -> Vec<Address> {
-    for member in &group.members {
+    for member in group.members.iter() {
         if let Status::Untrusted(address) = &member.status
             && group.replica_of.as_ref() != Some(&member.name)
         {

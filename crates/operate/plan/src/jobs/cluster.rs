@@ -6,6 +6,8 @@
 //! A node is *declared* if it is in the spec, and *selected* if the command applies to it. The *seed* is the node
 //! whose cluster the others join.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use cachewright_change::Risk;
 use cachewright_live::choose_seed;
 use cachewright_model::Slots;
@@ -25,6 +27,14 @@ struct TargetShard {
 /// The host or the zone of a node.
 type FailureDomain = fn(&Member) -> &String;
 
+fn count_by_domain<'g>(nodes: &[&'g Member], domain: FailureDomain) -> BTreeMap<&'g String, usize> {
+    let mut counts = BTreeMap::new();
+    for node in nodes {
+        *counts.entry(domain(node)).or_default() += 1;
+    }
+    counts
+}
+
 struct SlotMove {
     from: String,
     to: String,
@@ -35,7 +45,12 @@ impl Group {
     /// A node of the cluster that new nodes join.
     pub fn seed(&self) -> Option<&Member> {
         // Declared nodes come first, so they win a tie.
-        choose_seed(&self.running().collect::<Vec<_>>(), Member::knows, Member::has_slots)
+        choose_seed(
+            &self.running().collect::<Vec<_>>(),
+            Member::knows,
+            Member::known_nodes,
+            Member::has_slots,
+        )
     }
 
     /// Whether a node still considers itself a member of the cluster of `seed`, although no node there knows it.
@@ -49,10 +64,16 @@ impl Group {
         let GroupKind::Cluster(shards) = &self.kind else { return Vec::new() };
         let running: Vec<&Member> = self.running().collect();
         let no_slots = Slots::default();
+        let positions: BTreeMap<&str, usize> =
+            running.iter().map(|member| member.name.as_str()).zip(0..).collect();
+        let mut shard_of = BTreeMap::new();
+        for (index, shard) in shards.iter().enumerate() {
+            shard_of.extend(shard.members.iter().map(|name| (name, index)));
+        }
         let nodes = running.iter().map(|member| RunningNode {
-            shard: shards.iter().position(|shard| shard.members.contains(&member.name)),
+            shard: shard_of.get(&member.name).copied(),
             is_primary: member.is_primary(),
-            primary: running.iter().position(|other| member.primary() == Some(&other.name)),
+            primary: member.primary().and_then(|primary| positions.get(primary).copied()),
             slots: member.cluster.as_ref().map_or(&no_slots, |state| &state.slots),
         });
         let declared: Vec<_> = shards.iter().map(|shard| (&shard.slots, shard.has_pinned_slots)).collect();
@@ -61,12 +82,19 @@ impl Group {
         shards.iter().cloned().zip(names).collect()
     }
 
+    /// The names of the members of a shard that match, in the order of all members.
+    fn names_in(&self, shard: &DeclaredShard, filter: impl Fn(&Member) -> bool) -> Vec<String> {
+        let indexes: BTreeSet<usize> =
+            shard.members.iter().filter_map(|name| self.members.position(name)).collect();
+        let members = indexes.into_iter().map(|index| &self.members[index]);
+        members.filter(|member| filter(member)).map(|member| member.name.clone()).collect()
+    }
+
     /// Whether a node has data or peers from another cluster.
     fn is_from_other_cluster(&self, member: &Member) -> bool {
-        let known_nodes = member.cluster.as_ref().map_or(0, |cluster| cluster.view.len());
         let known_declared_nodes = self.declared().filter(|other| member.knows(other)).count();
         // Both counts include the node itself.
-        let only_knows_foreign_nodes = known_nodes > 1 && known_declared_nodes <= 1;
+        let only_knows_foreign_nodes = member.known_nodes() > 1 && known_declared_nodes <= 1;
         let has_own_data = member.is_primary() && (member.has_slots() || member.data.has_keys);
         has_own_data || only_knows_foreign_nodes
     }
@@ -84,18 +112,17 @@ impl Group {
             current.push(self.member(primary)?);
             initial.push(self.member(shard.members.first()?)?);
         }
-        let count_near = |node: &Member, primaries: &[&Member]| {
-            primaries.iter().filter(|primary| domain(primary) == domain(node)).count()
-        };
-        let limit = initial.iter().map(|node| count_near(node, &initial)).max()?;
+        let now = count_by_domain(&current, domain);
+        let count_near = |node: &Member| now.get(domain(node)).copied().unwrap_or(0);
+        let limit = count_by_domain(&initial, domain).into_values().max()?;
         let movable = (0..targets.len()).filter(|&index| {
             let from = current[index];
             let to = initial[index];
             // A cluster holds no election for a primary without slots.
             let can_take_over = from.has_slots() && to.is_running() && to.primary() == Some(&from.name);
-            can_take_over && domain(from) != domain(to) && count_near(from, &current) > limit
+            can_take_over && domain(from) != domain(to) && count_near(from) > limit
         });
-        movable.min_by_key(|&index| count_near(initial[index], &current))
+        movable.min_by_key(|&index| count_near(initial[index]))
     }
 }
 
@@ -151,11 +178,11 @@ impl Planner<'_> {
     fn attach_spare_nodes(&mut self) {
         for (shard, primary) in self.group().shards() {
             let Some(primary) = primary else { continue };
-            let spare = self.names(|member| {
-                shard.members.contains(&member.name)
-                    && member.name != primary
-                    && self.group().is_spare(member)
-            });
+            let group = self.group();
+            let spare = group.names_in(&shard, |member| member.name != primary && group.is_spare(member));
+            if spare.is_empty() {
+                continue;
+            }
             let transfer = self.group().full_sync(&primary, spare.len());
             let risk = spare.iter().find_map(|name| self.group().risk_of_empty_replica(name, &primary));
             self.add(spare, Operation::Replicate { primary }).risks(risk).transfer = transfer;
@@ -220,7 +247,8 @@ impl Planner<'_> {
         // Replicas first, so that a new shard has them before it gets keys.
         self.attach_replicas(&targets);
         self.spread_primaries(&mut targets);
-        while let Some(SlotMove { from, to, slots }) = self.next_move(&targets) {
+        let mut complete = 0;
+        while let Some(SlotMove { from, to, slots }) = self.next_move(&targets, &mut complete) {
             self.move_slots(&from, &to, &slots);
         }
         // Again, for the former primaries that have now given away all their slots.
@@ -235,7 +263,7 @@ impl Planner<'_> {
     fn spread_primaries(&mut self, targets: &mut [TargetShard]) {
         let mut nodes = self.group().members.iter().filter(|member| member.cluster.is_some());
         let removes_nodes = nodes.any(|member| !member.is_declared && !member.is_untrusted());
-        if !removes_nodes && !self.group().breaks_survives() && self.next_move(targets).is_none() {
+        if !removes_nodes && !self.group().breaks_survives() && self.next_move(targets, &mut 0).is_none() {
             return;
         }
         let domains: [FailureDomain; 2] =
@@ -316,9 +344,9 @@ impl Planner<'_> {
     /// Makes each node without slots a replica of its shard's primary.
     fn attach_replicas(&mut self, targets: &[TargetShard]) {
         for TargetShard { primary, shard } in targets {
-            let unattached = self.names(|member| {
+            let unattached = self.group().names_in(shard, |member| {
                 let is_attached = member.name == *primary || member.primary() == Some(primary);
-                shard.members.contains(&member.name) && !is_attached && !member.has_slots()
+                !is_attached && !member.has_slots()
             });
             for name in unattached {
                 let transfer = self.group().full_sync(primary, 1);
@@ -331,10 +359,24 @@ impl Planner<'_> {
 
     /// The next slots to move. A primary that loses its last slot turns into a replica. So a node that stays a primary
     /// keeps one slot until it has got new ones, and such a partial move only happens if no other move is left.
-    fn next_move(&self, targets: &[TargetShard]) -> Option<SlotMove> {
+    ///
+    /// `complete` counts the first targets that have all their slots. No move takes those away, so they are skipped.
+    fn next_move(&self, targets: &[TargetShard], complete: &mut usize) -> Option<SlotMove> {
         let mut first_partial_move = None;
-        for TargetShard { primary: to, shard } in targets {
-            for from in self.group().running().filter(|member| member.name != *to && member.has_slots()) {
+        for (index, TargetShard { primary: to, shard }) in targets.iter().enumerate().skip(*complete) {
+            let has_wanted_slots = |member: &&Member| {
+                member.cluster.as_ref().is_some_and(|state| state.slots.overlaps(&shard.slots))
+            };
+            let mut sources = self
+                .group()
+                .running()
+                .filter(has_wanted_slots)
+                .filter(|member| member.name != *to)
+                .peekable();
+            if sources.peek().is_none() && index == *complete {
+                *complete += 1;
+            }
+            for from in sources {
                 let mut slots = from.own_slots().intersection(&shard.slots);
                 let is_partial = slots.count() == from.own_slots().count()
                     && targets.iter().any(|target| target.primary == from.name);

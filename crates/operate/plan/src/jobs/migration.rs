@@ -22,8 +22,9 @@ const STAYS_ON_TRIAL: &str = "the replica cannot be promoted until a run of `app
 impl Group {
     /// Whether a member runs the new engine, and replicates from a primary that still runs the old one.
     pub fn is_on_trial(&self, member: &Member) -> bool {
-        let primary = self.primary_of(member);
-        member.is_declared && !member.work.migrates && primary.is_some_and(|primary| primary.work.migrates)
+        member.is_declared
+            && !member.work.migrates
+            && self.primary_of(member).is_some_and(|primary| primary.work.migrates)
     }
 
     /// Whether the keys of a replica on trial must be compared with its primary's. A replica can drop a write at any

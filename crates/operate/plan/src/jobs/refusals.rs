@@ -20,7 +20,7 @@ impl Planner<'_> {
                 planner.block_all(left_out, Blocker::PartialLoginChange);
             });
         }
-        let mut members = self.groups().iter().flat_map(|group| &group.members);
+        let mut members = self.groups().iter().flat_map(|group| group.members.iter());
         if members.any(|member| member.is_selected && member.work.changes_internal_login()) {
             self.each_even_unselected(|planner| {
                 planner.block_all(planner.names(|member| member.is_absent), Blocker::AbsentDuringLoginChange);
@@ -56,9 +56,10 @@ impl Planner<'_> {
 
     /// A server would start empty in another directory, and one crash could then make that the only copy.
     fn refuse_new_data_dirs(&mut self) -> Result<(), Unpredictable> {
-        let selected = self.members(|member| member.is_selected).into_iter();
-        let (names, dirs): (Vec<_>, Vec<_>) =
-            selected.filter_map(|member| Some((member.name, member.work.dir_to_keep?))).unzip();
+        let selected = self.group().members.iter().filter(|member| member.is_selected);
+        let (names, dirs): (Vec<_>, Vec<_>) = selected
+            .filter_map(|member| Some((member.name.clone(), member.work.dir_to_keep.clone()?)))
+            .unzip();
         names.is_empty().ok_or_else(|| self.block_all(names, Blocker::NewDataDir(dirs)))
     }
 

@@ -48,7 +48,9 @@ impl Group {
     /// A temporary primary, and the name of the replica that gets the role back.
     fn next_temporary_primary(&self) -> Option<(Member, String)> {
         let mut primaries = self.running().filter(|member| member.is_primary());
-        primaries.find_map(|primary| Some((primary.clone(), self.original_primary(primary)?.name.clone())))
+        primaries.find_map(|primary| {
+            self.original_primary(primary).map(|original| (primary.clone(), original.name.clone()))
+        })
     }
 
     /// Whether a replica that is not selected would stay on the old version, and so could not load what the upgraded
@@ -115,10 +117,15 @@ impl Planner<'_> {
 
     /// Restarts all replicas first: an old version may be unable to copy the data of a new one.
     pub(crate) fn restart_nodes(&mut self) {
+        let may_verify = self.group().members.iter().any(|member| member.work.migrates);
         // Each pass simulates the step that it adds, so after its switchover, a primary comes up again as a replica.
         loop {
-            let unverified =
-                self.group().running().find(|member| self.group().needs_verification(member)).cloned();
+            let group = self.group();
+            let unverified = if may_verify {
+                group.running().find(|member| group.needs_verification(member)).cloned()
+            } else {
+                None
+            };
             if let Some(replica) = unverified {
                 self.verify(&replica);
             } else if let Some(replica) = self.group().next_replica_to_restart() {

@@ -65,7 +65,7 @@ impl Member {
 impl Group {
     /// The priority that marks the temporary replacement of a primary.
     pub fn temporary_primary_priority(&self, primary: &str) -> u32 {
-        let mut numbered = (TEMPORARY_PRIORITY_BASE..).zip(&self.members);
+        let mut numbered = (TEMPORARY_PRIORITY_BASE..).zip(self.members.iter());
         numbered
             .find(|(_, member)| member.name == primary)
             .map_or(TEMPORARY_PRIORITY_BASE, |(priority, _)| priority)

@@ -44,7 +44,7 @@ pub fn add_risk_of_other_specs(groups: &[Group], first: &mut Step) {
     let sentinels = groups.iter().filter(|set| own.sentinel_group.as_ref() == Some(&set.name));
     for group in [own].into_iter().chain(sentinels) {
         let mut by_spec: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for member in &group.members {
+        for member in group.members.iter() {
             if let Some(spec) = &member.other_spec {
                 by_spec.entry(spec).or_default().push(&member.name);
             }

@@ -132,7 +132,7 @@ impl State {
         if matches!(self.files, Files::OldSnapshot | Files::CleanStop) {
             stopped.data.offset = Some(SNAPSHOT_OFFSET);
         }
-        let members = vec![stopped, self.member("b", self.peers[0]), self.member("c", self.peers[1])];
+        let members = [stopped, self.member("b", self.peers[0]), self.member("c", self.peers[1])].into();
         let mut group = Group { members, ..replicated() };
         match self.kind {
             Kind::Replicated => group,

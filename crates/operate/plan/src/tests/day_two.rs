@@ -30,7 +30,7 @@ fn leave_out(member: &mut Member) {
 
 fn upgrading(group: Group) -> Group {
     let mut group = needing_restart(group);
-    for member in &mut group.members {
+    for member in group.members.iter_mut() {
         member.work.restart_risks.push(step::Warning::new(Risk::Irreversible, ""));
     }
     group
@@ -104,7 +104,7 @@ fn a_memcached_roll_says_once_that_it_empties_the_servers() {
 #[test]
 fn a_plan_shows_each_full_sync_and_their_sum() {
     let mut group = needing_restart(watched(replicated()));
-    for member in &mut group.members {
+    for member in group.members.iter_mut() {
         member.data.dataset_size = 3 << 30;
         member.data.loses_offset = member.name != "b";
     }

@@ -17,7 +17,7 @@ fn without_primary(mut group: Group, saved: Saved) -> Group {
 }
 
 fn stop(group: &mut Group, name: &str, saved: Saved) {
-    for member in &mut group.members {
+    for member in group.members.iter_mut() {
         if member.name == name {
             member.status = Status::Stopped;
             member.data.saved = saved;
@@ -126,7 +126,7 @@ fn stopped_sentinels_start_before_anything_waits_for_them() {
     for mut group in [crashed, removed, split] {
         group.watchers[0].status = Status::Stopped;
         group.watchers[0].view = None;
-        let members = vec![Member { status: Status::Stopped, data: Data::default(), ..primary("s1") }];
+        let members = [Member { status: Status::Stopped, data: Data::default(), ..primary("s1") }].into();
         let sentinels = Group { kind: GroupKind::Sentinels, members, ..replicated() };
         let steps = plan(&[group, sentinels], &Goal::Everything);
         assert_eq!((&lines(&steps)[0][..], &steps[1].operation), ("start s1", &Operation::Wait));

@@ -102,7 +102,7 @@ impl Mishap {
                 let operation =
                     Operation::SwitchOver { from: replica.primary()?.to_owned(), is_temporary: false };
                 let step = Step::new(&group.name, vec![replica.name.clone()], operation);
-                simulate(groups, &step);
+                take(groups, &step);
             }
             Mishap::StrayReplica if group.is_cluster() => return None,
             Mishap::StrayReplica => {
@@ -233,7 +233,7 @@ fn run(mut groups: Vec<Group>, mut copies: Copies, case: &str) -> bool {
         if is_for_servers {
             copies.take(step, &groups[0]);
         }
-        simulate(&mut groups, step);
+        take(&mut groups, step);
         let_sentinels_discover(&mut groups[0]);
 
         let left = copies.on_primaries(&groups[0]);
@@ -254,7 +254,7 @@ fn run(mut groups: Vec<Group>, mut copies: Copies, case: &str) -> bool {
 fn assert_matches_spec(groups: &[Group], case: &str) {
     for group in groups {
         assert_eq!(group.check(&[Condition::Synchronized], &[]), Ok(()), "{case}");
-        for member in &group.members {
+        for member in group.members.iter() {
             let work = &member.work;
             let is_done = if member.is_declared {
                 !work.needs_install && work.updates.is_empty() && work.restart.is_empty()
@@ -346,4 +346,9 @@ fn sentinel_sets_with_every_pair_of_stages() {
             assert!(shared.contains(&[first, second]), "no run had {first:?} and {second:?}");
         }
     }
+}
+
+fn take(groups: &mut [Group], step: &Step) {
+    let index = groups.iter().position(|group| group.name == step.group).unwrap();
+    simulate(groups, index, step);
 }

@@ -8,7 +8,7 @@ use super::*;
 /// `a` with two replicas that have all of its writes: all three are at offset 100.
 fn observed() -> Group {
     let mut group = replicated();
-    for member in &mut group.members {
+    for member in group.members.iter_mut() {
         member.data.run_id = Some(member.name.clone());
         member.data.offset = Some(100);
         member.data.unsaved_changes = Some(5);
@@ -40,7 +40,7 @@ fn losses(change: impl Fn(&mut Group)) -> String {
 
 /// Makes `b` the primary at this offset. The others follow it with a partial sync.
 fn promote(group: &mut Group, offset: u64) {
-    for member in &mut group.members {
+    for member in group.members.iter_mut() {
         member.role = if member.name == "b" { Role::Primary } else { follows("b") };
         member.data.history.insert(0, "second".to_owned());
         member.data.takeover_offset = Some(offset);

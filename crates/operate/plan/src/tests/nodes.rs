@@ -59,13 +59,13 @@ fn nothing_is_planned_during_a_failover() {
 #[test]
 fn a_new_set_starts_with_its_initial_primary_and_its_sentinels_come_last() {
     let group = Group { members: ["b", "a", "c"].map(new_node).into(), ..replicated() };
-    let sentinels = Group { members: vec![new_node("s")], ..independent(GroupKind::Sentinels) };
+    let sentinels = Group { members: [new_node("s")].into(), ..independent(GroupKind::Sentinels) };
     assert_eq!(lines(&plan(&[sentinels, group], &Goal::Everything)), ["start a", "start b,c", "start s"]);
 }
 
 #[test]
 fn a_new_initial_primary_joins_as_a_replica() {
-    let group = Group { members: vec![new_node("a"), primary("b"), replica("c", "b")], ..replicated() };
+    let group = Group { members: [new_node("a"), primary("b"), replica("c", "b")].into(), ..replicated() };
     assert_eq!(outline(&group), ["start a"]);
 }
 
@@ -286,7 +286,7 @@ fn new_sentinels_cannot_demote_a_second_primary() {
 #[test]
 fn new_servers_do_not_start_empty_beside_an_old_one_without_a_risk() {
     let mut group = replicated();
-    group.members.truncate(1);
+    group.members = [group.members[0].clone()].into();
     group.members[0] =
         Member { status: Status::Stopped, is_new: true, data: Data::default(), ..primary("a") };
     let status = Status::Unresponsive("wrong password".to_owned());

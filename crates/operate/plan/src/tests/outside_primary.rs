@@ -8,7 +8,10 @@ use super::*;
 fn before_cut_over() -> Group {
     let status = Status::Untrusted("10.0.0.66:6379".parse().unwrap());
     let outside = Member { name: "x".to_owned(), status, ..Member::default() };
-    Group { members: vec![replica("a", "x"), replica("b", "x"), replica("c", "x"), outside], ..replicated() }
+    Group {
+        members: [replica("a", "x"), replica("b", "x"), replica("c", "x"), outside].into(),
+        ..replicated()
+    }
 }
 
 fn standby() -> Group {
@@ -79,7 +82,7 @@ fn a_login_that_fails_is_no_reason_to_cut_over_without_it() {
 #[test]
 fn a_single_server_without_a_link_is_promoted_under_a_risk_of_its_own() {
     let mut group = Group { kind: GroupKind::Standalone, ..before_cut_over() };
-    group.members.drain(1..3);
+    group.members = [0, 3].map(|index| group.members[index].clone()).into();
     group.members[0].role = Role::Replica { primary: Some("x".to_owned()), link: Link::Down };
     assert_eq!(outline(&group), ["promote a !data-loss !unchecked"]);
 }

@@ -28,7 +28,7 @@ fn files_stay_if_no_running_server_has_the_keys() {
     assert!(steps(&group)[1].note.is_some());
 
     let mut group = independent(GroupKind::Standalone);
-    group.members = vec![removed("a", Role::Primary), removed("b", follows("a"))];
+    group.members = [removed("a", Role::Primary), removed("b", follows("a"))].into();
     assert_eq!(outline(&group), ["set-aside b !data-loss", "install a,b !unchecked", "start a", "start b"]);
 }
 

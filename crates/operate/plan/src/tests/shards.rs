@@ -19,7 +19,7 @@ fn shards(group: &mut Group) -> &mut Vec<DeclaredShard> {
 
 /// Adds an empty node that knows only itself to the first shard.
 fn with_outsider(mut group: Group) -> Group {
-    let view = [("x".to_owned(), PeerView::default())].into();
+    let view = Arc::new([("x".to_owned(), PeerView::default())].into());
     let cluster = Some(ClusterState { id: "x".to_owned(), view, ..ClusterState::default() });
     group.members.push(Member { cluster, data: Data::default(), ..primary("x") });
     shards(&mut group)[0].members.push("x".to_owned());
@@ -38,8 +38,8 @@ fn a_new_node_joins_and_becomes_a_replica() {
 #[test]
 fn a_node_that_the_cluster_has_forgotten_gets_a_new_id() {
     let mut group = with_outsider(two_shards(["a", "b"]));
-    let known = state(&mut group.members[0]).view.clone();
-    state(&mut group.members[2]).view.extend(known);
+    let known = (*state(&mut group.members[0]).view).clone();
+    Arc::make_mut(&mut state(&mut group.members[2]).view).extend(known);
     group.members[2].role = follows("b");
     assert_eq!(outline(&group), ["reset-node x", "meet x", "replicate x"]);
 }
@@ -48,7 +48,7 @@ fn a_node_that_the_cluster_has_forgotten_gets_a_new_id() {
 fn a_node_with_keys_or_peers_of_its_own_does_not_join() {
     let faults: [fn(&mut Member); 2] = [
         |member| member.data.has_keys = true,
-        |member| _ = state(member).view.insert("other".to_owned(), PeerView::default()),
+        |member| _ = Arc::make_mut(&mut state(member).view).insert("other".to_owned(), PeerView::default()),
     ];
     for fault in faults {
         let mut group = with_outsider(two_shards(["a", "b"]));
@@ -76,7 +76,7 @@ fn the_slots_of_a_node_that_is_down_are_not_given_away() {
 fn a_slot_without_an_owner_only_counts_as_lost_once_all_nodes_agree() {
     let mut group = two_shards(["a", "b"]);
     state(&mut group.members[0]).slots = slots(1..8192);
-    state(&mut group.members[0]).view.get_mut("a").unwrap().slots = slots(1..8192);
+    Arc::make_mut(&mut state(&mut group.members[0]).view).get_mut("a").unwrap().slots = slots(1..8192);
     assert_eq!(outline(&group), ["wait a"]);
 }
 
@@ -128,9 +128,15 @@ fn a_replica_that_gets_a_shard_of_its_own_is_detached() {
 fn a_cluster_is_only_healthy_if_its_nodes_agree() {
     type Fault = fn(&mut ClusterState);
     let faults: [(Fault, Problem); 4] = [
-        (|b| b.view.get_mut("a").unwrap().is_reachable = false, Problem::Unreachable("a".to_owned())),
-        (|b| b.view.get_mut("a").unwrap().slots = Slots::default(), Problem::Disagrees("a".to_owned())),
-        (|b| b.view.get_mut("b").unwrap().epoch = 1, Problem::EpochCollision),
+        (
+            |b| Arc::make_mut(&mut b.view).get_mut("a").unwrap().is_reachable = false,
+            Problem::Unreachable("a".to_owned()),
+        ),
+        (
+            |b| Arc::make_mut(&mut b.view).get_mut("a").unwrap().slots = Slots::default(),
+            Problem::Disagrees("a".to_owned()),
+        ),
+        (|b| Arc::make_mut(&mut b.view).get_mut("b").unwrap().epoch = 1, Problem::EpochCollision),
         (|b| b.is_ok = false, Problem::ClusterDown),
     ];
     for (fault, problem) in faults {
@@ -158,7 +164,7 @@ fn gathered_primaries_are_announced_and_only_spread_if_nodes_leave() {
     let mut groups = [on_three_hosts()];
     let vacate = plan(&groups, &Goal::Vacate { host: "1".to_owned() });
     assert_matches!(vacate[0].remarks[..], [Remark::SinglePointOfFailure { .. }]);
-    crate::simulate::simulate(&mut groups, &vacate[0]);
+    crate::simulate::simulate(&mut groups, 0, &vacate[0]);
     let [group] = groups;
     assert_eq!(steps(&group), []);
 

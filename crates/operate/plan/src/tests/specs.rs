@@ -288,7 +288,7 @@ fn memcached(error: Error, on_host: OnHost) -> Member {
     let model = model(SPEC);
     let node = AnyNode::all(&model).find(|node| node.deployment.is_memcached()).unwrap();
     let server = ObservedNode::new(&model, node, NodeState::Unknown(error), Vec::new());
-    groups(&model, &[ObservedNode { on_host: Some(on_host), ..server }]).remove(0).members.remove(0)
+    groups(&model, &[ObservedNode { on_host: Some(on_host), ..server }])[0].members[0].clone()
 }
 
 #[test]

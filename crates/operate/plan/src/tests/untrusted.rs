@@ -90,7 +90,7 @@ fn a_dead_primary_needs_no_confirmation() {
     assert_eq!(outline(&group), ["replicate b", "replicate c"]);
 
     // Without another primary, `failover` replaces it, but cannot know that it is down.
-    group.members.remove(0);
+    group.members = group.members[1..].iter().cloned().collect();
     let promotion = plan(&[group.clone()], &group.promotion_goal(Some("b")).unwrap()).remove(0);
     assert!(promotion.risks.iter().any(|warning| warning.risk == Risk::SplitBrain), "{promotion:?}");
 }

@@ -72,10 +72,14 @@ impl<'m> ConfiguredSet<'m> {
 }
 
 impl Failure<'_> {
+    fn is_down(&self, index: usize) -> bool {
+        self.domain.zip(self.set.node(index)).is_some_and(|(domain, node)| domain.contains(node))
+    }
+
     /// Holds unless the node is in the failed domain.
     fn runs(&self, index: usize) -> Condition {
-        let node = self.set.node(index).ok_or_else(|| unseen("a node"))?;
-        if self.domain.is_some_and(|domain| domain.contains(node)) {
+        self.set.node(index).ok_or_else(|| unseen("a node"))?;
+        if self.is_down(index) {
             let reason = format!("{} is down", self.name(index));
             return Err(Obstacle::new(index, ObstacleKind::NoReplica, reason, "move it").certain());
         }
@@ -114,7 +118,11 @@ impl Evidence for Failure<'_> {
             }
             Topology::Cluster { .. } => {
                 let own_shard_primary = set.group_of(primary).map(|(first, _)| *first);
-                let others = set.primaries().filter(|other| Some(*other) != own_shard_primary).collect();
+                let others = set.primaries().filter(|other| Some(*other) != own_shard_primary);
+                // The count ends at a majority. With the running voters first, it rarely has to word why the others are down.
+                let (down, mut others): (Vec<usize>, Vec<usize>) =
+                    others.partition(|other| self.is_down(*other));
+                others.extend(down);
                 Ok(Electorate::Primaries { others, total: set.groups.len(), unread: 0 })
             }
         }

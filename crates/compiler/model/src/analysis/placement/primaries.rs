@@ -141,14 +141,18 @@ fn find_improvement(
 ) -> Option<(usize, Vec<Move>)> {
     let domain_threshold = overload_threshold(&counts.in_domain);
     let zone_threshold = overload_threshold(&counts.in_zone);
+    let mut shards_by_domain = vec![Vec::new(); counts.in_domain.len()];
+    for (shard, &host_index) in primaries.iter().enumerate() {
+        shards_by_domain[domain[host_index]].push(shard);
+    }
     for from in 0..counts.in_domain.len() {
         // If not even the emptiest domain is better, no search can find one.
         if counts.in_domain[from] < domain_threshold && counts.in_zone_of(from) < zone_threshold {
             continue;
         }
-        if let Some(chain) =
-            augmenting_path(domain, candidates, primaries, from, |to| counts.is_improved_by_move(from, to))
-        {
+        if let Some(chain) = augmenting_path(domain, candidates, primaries, &shards_by_domain, from, |to| {
+            counts.is_improved_by_move(from, to)
+        }) {
             return Some((from, chain));
         }
     }
@@ -165,16 +169,12 @@ fn augmenting_path(
     domain: &[usize],
     candidates: &[Vec<usize>],
     primaries: &[usize],
+    shards_by_domain: &[Vec<usize>],
     from: usize,
     improves_balance: impl Fn(usize) -> bool,
 ) -> Option<Vec<Move>> {
-    let domains = domain_count(domain);
-    let mut shards_by_domain = vec![Vec::new(); domains];
-    for (shard, &host_index) in primaries.iter().enumerate() {
-        shards_by_domain[domain[host_index]].push(shard);
-    }
     // For each domain, the move that leads into it.
-    let mut reached: Vec<Option<Move>> = vec![None; domains];
+    let mut reached: Vec<Option<Move>> = vec![None; shards_by_domain.len()];
     let mut queue = VecDeque::from([from]);
     while let Some(current) = queue.pop_front() {
         for &shard in &shards_by_domain[current] {

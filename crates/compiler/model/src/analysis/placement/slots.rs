@@ -90,6 +90,14 @@ impl Slots {
         Slots::from_sorted_ranges(shared.into_iter())
     }
 
+    /// Whether both have a slot in common.
+    pub fn overlaps(&self, other: &Slots) -> bool {
+        self.0.iter().any(|own| {
+            let next = other.0.partition_point(|range| range.last < own.first);
+            other.0.get(next).is_some_and(|range| range.first <= own.last)
+        })
+    }
+
     /// The slots that `other` lacks.
     #[must_use]
     pub fn difference(&self, other: &Slots) -> Slots {

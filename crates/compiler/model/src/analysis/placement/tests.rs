@@ -494,6 +494,7 @@ fn deployment(fleet: &TestHosts, placement: &Placement, spec: &Spec) -> (Vec<Hos
         name: Spanned::new(name.clone(), span),
         address: Spanned::new(address.clone(), span),
         spec: HostSpec {
+            groups: None,
             address: None,
             zone: None,
             memory: None,

@@ -16,6 +16,10 @@ const MIN_SHARDS: usize = 3;
 #[derive(Debug, Clone, Default)]
 pub struct Resolver {
     endpoints: Vec<Endpoint>,
+    /// The servers on known hosts, by each canonical name and address of theirs.
+    by_host: BTreeMap<String, Vec<usize>>,
+    /// The other servers, which any name may lead to.
+    unplaced: Vec<usize>,
     /// The primaries that are taken to be at an address which no input gives them, by canonical address.
     assumed_addresses: BTreeMap<Address, usize>,
     /// Whether it also makes the links that are only likely.
@@ -72,7 +76,32 @@ struct Unmatched {
 impl Resolver {
     /// Makes only the links that the inputs show.
     pub fn new(endpoints: Vec<Endpoint>) -> Self {
-        Resolver { endpoints, ..Resolver::default() }
+        let mut resolver = Resolver::default();
+        for (index, endpoint) in endpoints.iter().enumerate() {
+            if endpoint.network != Network::Host {
+                resolver.unplaced.push(index);
+                continue;
+            }
+            for host in endpoint.addresses.iter().chain(&endpoint.announced_hosts) {
+                resolver.by_host.entry(Address::new(host, 0).canonical().host).or_default().push(index);
+            }
+        }
+        Resolver { endpoints, ..resolver }
+    }
+
+    /// The endpoints that may be at an address, in their order. In a large set, that is a small part of all.
+    fn candidates(&self, address: &Address) -> impl Iterator<Item = (usize, &Endpoint)> {
+        let mut indexes = Vec::new();
+        if address.is_loopback() {
+            indexes.extend(0..self.endpoints.len());
+        } else {
+            indexes.extend(
+                self.by_host.get(&address.canonical().host).into_iter().flatten().chain(&self.unplaced),
+            );
+            indexes.sort_unstable();
+            indexes.dedup();
+        }
+        indexes.into_iter().map(|index| (index, &self.endpoints[index]))
     }
 
     /// Also makes the links that are likely:
@@ -141,7 +170,8 @@ impl Resolver {
     /// The Redis or Valkey server that `client` reaches at an address. `None` if there is none, or if it could be one of
     /// several. Of the copies of one container, it is the first.
     pub fn resolve(&self, client: &Endpoint, address: &Address) -> Option<usize> {
-        let fits = best_fits(self.servers(), client, address);
+        let servers = self.candidates(address).filter(|(_, endpoint)| endpoint.kind == NodeKind::Server);
+        let fits = best_fits(servers, client, address);
         if fits.is_empty() {
             let assumed = self.assumed_addresses.get(&address.canonical()).copied();
             return assumed.or_else(|| self.assumed_container(client, address));
@@ -151,7 +181,7 @@ impl Resolver {
 
     /// Like [`Self::resolve`], but also finds sentinels and memcached, and assumes nothing.
     pub fn resolve_any(&self, client: &Endpoint, address: &Address) -> Option<usize> {
-        self.only_one(&best_fits(self.endpoints.iter().enumerate(), client, address))
+        self.only_one(&best_fits(self.candidates(address), client, address))
     }
 
     /// The first of these servers, if the others are its copies or cannot run beside it.
