@@ -173,6 +173,9 @@ impl KeyTemplate {
 
     /// The shortest key that both templates can produce, if there is one.
     pub fn colliding_key(&self, other: &KeyTemplate) -> Option<String> {
+        if self.starts_differently(other) {
+            return None;
+        }
         Self::shortest_common_match(
             &self.char_classes(ParameterType::char_classes),
             &other.char_classes(ParameterType::char_classes),
@@ -181,10 +184,23 @@ impl KeyTemplate {
 
     /// A key of `other` that the ACL pattern of this template also matches, if there is one.
     pub fn key_matching_pattern(&self, other: &KeyTemplate) -> Option<String> {
+        if self.starts_differently(other) {
+            return None;
+        }
         Self::shortest_common_match(
             &self.char_classes(ParameterType::acl_char_classes),
             &other.char_classes(ParameterType::char_classes),
         )
+    }
+
+    /// Whether the fixed text at their starts rules out a common key. That is true for most pairs, and much cheaper than a search.
+    fn starts_differently(&self, other: &KeyTemplate) -> bool {
+        match (self.0.first(), other.0.first()) {
+            (Some(KeyPart::Text(own)), Some(KeyPart::Text(other))) => {
+                own.bytes().zip(other.bytes()).any(|(a, b)| a != b)
+            }
+            _ => false,
+        }
     }
 
     /// The shortest text that both patterns match. This is a breadth-first search: each state is a position in each

@@ -226,11 +226,17 @@ pub(super) fn rules(
 
 /// A pattern is redundant if a wider one allows at least as much.
 fn remove_redundant_patterns(keys: &mut BTreeMap<String, KeyAccess>) {
-    let all = keys.clone();
+    // A pattern only covers those that begin with its plain start.
+    let mut by_start: BTreeMap<String, Vec<(String, bool)>> = BTreeMap::new();
+    for (pattern, access) in &*keys {
+        let start = pattern.split(['*', '?', '[']).next().unwrap_or_default();
+        by_start.entry(start.to_owned()).or_default().push((pattern.clone(), access.write));
+    }
     keys.retain(|pattern, access| {
-        !all.iter().any(|(other, other_access)| {
-            other != pattern && other_access.write >= access.write && covers(other, pattern)
-        })
+        let starts = (0..=pattern.len()).filter_map(|length| by_start.get(pattern.get(..length)?));
+        !starts
+            .flatten()
+            .any(|(other, write)| other != pattern && *write >= access.write && covers(other, pattern))
     });
 }
 

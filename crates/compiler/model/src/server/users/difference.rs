@@ -7,11 +7,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_servers::catalog::acl;
 use cachewright_servers::text::acl::AclRule;
 
+use super::across_versions::commands_beyond;
 use super::permissions::split_command;
-use super::{AclDialect, AclSelector, Password, User, Users, UsersOrigin};
+use super::{AclSelector, Password, User, Users, UsersOrigin};
 use crate::spec::UserPassword;
 
 /// A user that is not the same on two servers, or may not be.
@@ -247,13 +247,16 @@ fn written_selectors(account: &User) -> impl Iterator<Item = (&AclRule, &AclSele
 
 /// A `+command` rule for each command that `selector` allows and `other` does not.
 fn missing_commands(selector: &AclSelector, other: &AclSelector, is_blocked: &IsBlocked<'_>) -> Vec<AclRule> {
-    // Within one version, the two sets of commands can be compared directly. Across versions, each command that both
-    // have is tested below.
+    // Within one version, the two sets of commands can be compared directly. Across versions, only the commands
+    // that both have count.
     let candidates: BTreeSet<String> = if selector.dialect().is_same_version(other.dialect()) {
         other.missing_commands(selector).collect()
     } else {
-        let shared = shared_commands(selector.dialect(), other.dialect()).map(str::to_owned);
-        shared.chain(selector.first_arguments()).collect()
+        commands_beyond(selector, other)
+            .into_iter()
+            .map(str::to_owned)
+            .chain(selector.first_arguments())
+            .collect()
     };
     let mut rules = Vec::new();
     for command in &candidates {
@@ -263,30 +266,6 @@ fn missing_commands(selector: &AclSelector, other: &AclSelector, is_blocked: &Is
         }
     }
     rules
-}
-
-/// The commands that both versions have. A command that an upgrade adds or removes is not a change of permissions.
-fn shared_commands(a: AclDialect, b: AclDialect) -> impl Iterator<Item = &'static str> {
-    let names = [a, b].into_iter().flat_map(|dialect| {
-        let commands = acl::commands(dialect.catalog).iter();
-        commands.filter(move |command| command.at(dialect.version).is_some()).map(|command| command.name)
-    });
-    names.filter(move |command| is_comparable(command, a) && is_comparable(command, b))
-}
-
-/// Whether permission for a command or subcommand, such as `config|get`, means something in this version.
-fn is_comparable(command: &str, dialect: AclDialect) -> bool {
-    let (name, sub) = split_command(command);
-    if !dialect.has_command(name, None) {
-        return false;
-    }
-    match sub {
-        // Its subcommands are compared instead.
-        None => !dialect.has_subcommands_of(name),
-        Some("help") => false,
-        // Before 7.0, a subcommand is just a first argument.
-        Some(_) => !dialect.has_subcommands_of(name) || dialect.has_command(name, sub),
-    }
 }
 
 /// The keys, channels and databases of `selector` that `other` lacks.
@@ -317,6 +296,9 @@ fn missing_keys(selector: &AclSelector, other: &AclSelector) -> Vec<AclRule> {
     let other_keys = key_patterns(other);
     let mut rules = Vec::new();
     for (pattern, access) in key_patterns(selector) {
+        if other_keys.get(pattern).is_some_and(|same| same.includes(access)) {
+            continue;
+        }
         let granted: Vec<KeyAccess> = other_keys
             .iter()
             .filter(|(wider, _)| includes_pattern(wider, pattern))
@@ -420,6 +402,7 @@ mod tests {
     use cachewright_servers::catalog::Engine;
     use cachewright_servers::text::acl::{read_rules, write_rule};
 
+    use super::super::AclDialect;
     use super::*;
 
     /// A Redis server with the user `app`, which has these rules.

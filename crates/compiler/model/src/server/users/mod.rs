@@ -4,6 +4,7 @@
 //! [`validate_rules`] checks whether a version accepts a list of rules, and [`evaluate_rules`] computes the resulting
 //! [`Permissions`]. `lower/users/` builds the users of a spec, and ACL files are written elsewhere.
 
+mod across_versions;
 mod dialect;
 mod difference;
 mod list;

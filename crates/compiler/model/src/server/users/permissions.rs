@@ -140,22 +140,35 @@ impl AclSelector {
 
     /// Whether a command is allowed, regardless of keys and channels; optionally with a subcommand or first argument.
     pub fn allows(&self, name: &str, sub: Option<&str>) -> bool {
-        let Some(sub) = sub else { return self.has_command_bit(name, None) };
-        let is_subcommand =
-            acl::command(self.context.dialect.catalog, name, Some(sub)).is_some_and(|command| {
-                self.context.commands.has_subcommands && command.at(self.context.dialect.version).is_some()
-            });
-        if is_subcommand {
-            return self.has_command_bit(name, Some(sub));
+        if let Some(sub) = sub
+            && !self.has_bit_for(name, sub)
+        {
+            return self.has_command_bit(name, None)
+                || self.allowed_first_args.contains(&(name.to_owned(), sub.to_owned()));
         }
-        self.has_command_bit(name, None)
-            || self.allowed_first_args.contains(&(name.to_owned(), sub.to_owned()))
+        self.has_command_bit(name, sub)
+    }
+
+    /// Whether `sub` is a subcommand with a bit of its own, and not just a first argument.
+    fn has_bit_for(&self, name: &str, sub: &str) -> bool {
+        let AclDialect { catalog, version, .. } = self.context.dialect;
+        self.context.commands.has_subcommands
+            && acl::command(catalog, name, Some(sub)).is_some_and(|command| command.at(version).is_some())
+    }
+
+    /// The bit that allows a command, such as `config|get`, in this version.
+    pub(super) fn bit_of(&self, command: &str) -> Option<usize> {
+        let (name, sub) = split_command(command);
+        acl::command_index(self.context.dialect.catalog, name, sub.filter(|sub| self.has_bit_for(name, sub)))
+    }
+
+    pub(super) fn has_bit(&self, bit: Option<usize>) -> bool {
+        bit.is_some_and(|index| self.commands.contains(index))
     }
 
     /// Whether exactly this command or subcommand of the catalog is allowed. Ignores first arguments.
     fn has_command_bit(&self, name: &str, sub: Option<&str>) -> bool {
-        acl::command_index(self.context.dialect.catalog, name, sub)
-            .is_some_and(|index| self.commands.contains(index))
+        self.has_bit(acl::command_index(self.context.dialect.catalog, name, sub))
     }
 
     /// The commands and subcommands that are allowed with all arguments.
@@ -357,6 +370,11 @@ impl AclSelector {
 
 /// Whether a pattern of a rule matches a name that has no special characters.
 fn matches(pattern: &[u8], name: &str) -> bool {
+    // Most patterns already differ in their plain start, and compiling one takes far longer than this.
+    let plain_start = pattern.iter().take_while(|byte| !matches!(byte, b'*' | b'?' | b'[' | b'\\'));
+    if plain_start.zip(name.bytes()).any(|(own, other)| *own != other) {
+        return false;
+    }
     // To servers, `**` is the same as `*`, and `\a` the same as `a`.
     let mut pattern: Vec<u8> = pattern.iter().copied().filter(|byte| *byte != b'\\').collect();
     pattern.dedup_by(|a, b| *a == b'*' && *b == b'*');
