@@ -3,25 +3,30 @@
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use cachewright_compile::Compiled;
-use cachewright_explain::origin::{OriginReport, node_error, setting_error};
+use cachewright_compile::{MainFile, compile_layers};
+use cachewright_diagnostic::{Diagnostics, Sources};
+use cachewright_explain::origin::{NodeOrigins, node_error, report, setting_error};
 use cachewright_explain::{Page, VersionFilter, explain, list, markdown};
-use cachewright_model::spec::is_name;
-use cachewright_model::{AnyNode, Explainer, Model};
+use cachewright_live::select;
+use cachewright_model::spec::raw::RawTable;
+use cachewright_model::spec::{self, is_name};
+use cachewright_model::{AnyNode, Model, NodeLookupError};
 use cachewright_servers::catalog::{Engine, Release, VersionRange};
 
 use super::args::{DEFAULT_SPEC, FileAccessArgs, NO_DEFAULT_SPEC, PlainFormat, is_spec_name};
+use super::clock::today;
 use super::exit::Exit;
 use super::output::Output;
 
 #[derive(Debug, clap::Args)]
 #[command(override_usage = "cachewright explain [OPTIONS] [TOPIC]\n       \
-    cachewright explain [OPTIONS] [SPEC] <DEPLOYMENT/NODE> [SETTING]")]
+    cachewright explain [OPTIONS] [SPEC] <DEPLOYMENT/NODE> [KEY]\n       \
+    cachewright explain [OPTIONS] <SPEC> <DEPLOYMENT | @HOST> [KEY]")]
 pub(super) struct ExplainArgs {
     /// A rule, an error of a server or client library, a setting, a command (`config|get`), an ACL category (`@dangerous`),
     /// or a page of the documentation (`rollout`, `rollout#data-files`). Default: a list of all pages
     ///
-    /// It can be a whole stack trace or log; `-` reads that from standard input. With a node, it shows the value that the node gets, and where in the spec that comes from.
+    /// It can be a whole stack trace or log; `-` reads that from standard input. With a node, a deployment or a host, it shows the value of a setting or of a key such as `version`, and each step that leads to it.
     #[arg(value_name = "TOPIC", allow_hyphen_values = true)]
     first_word: Option<String>,
 
@@ -62,7 +67,7 @@ impl From<EngineArg> for Engine {
     }
 }
 
-/// A question about the settings of one node.
+/// A question about the nodes that a selector names.
 #[derive(Debug, PartialEq, Eq)]
 struct NodeQuery<'a> {
     spec: Option<PathBuf>,
@@ -141,9 +146,13 @@ fn explain_node(query: &NodeQuery<'_>, args: &ExplainArgs, output: &mut Output) 
     if query.spec.is_none() && !path.exists() {
         return output.usage_error(NO_DEFAULT_SPEC);
     }
-    let compiled = args.file_access.compile_spec(path);
+    let file = MainFile::new(path, args.file_access.policy());
+    let mut diagnostics = Diagnostics::default();
+    let layers = spec::load(&file.name, &file.reader, &mut diagnostics);
+    let root = layers.root.clone();
+    let compiled = compile_layers(layers, diagnostics, Some(&file.reader), today(), |_| ());
     let exit = match &compiled.model {
-        Some(model) => match origins(query, args.format, &compiled, model) {
+        Some(model) => match origins(query, args.format, model, &root, &compiled.sources) {
             Ok(text) => {
                 output.print_paged(&text);
                 Exit::Clean
@@ -164,19 +173,46 @@ fn explain_node(query: &NodeQuery<'_>, args: &ExplainArgs, output: &mut Output) 
 fn origins(
     query: &NodeQuery<'_>,
     format: PlainFormat,
-    compiled: &Compiled,
     model: &Model,
+    root: &RawTable,
+    sources: &Sources,
 ) -> Result<String, String> {
-    let node = AnyNode::find(model, query.node).map_err(|error| node_error(query.node, &error))?;
-    let explainer = Explainer { model, node };
-    let explanations = match query.setting {
-        Some(name) => explainer.setting(name).map_err(|error| setting_error(name, &error))?,
-        None => explainer.all(),
+    let named = AnyNode::find(model, query.node);
+    let nodes = match &named {
+        Ok(node) => vec![*node],
+        Err(error) => selected_nodes(model, query.node, error)?,
     };
-    let report = OriginReport { node, sources: &compiled.sources };
-    Ok(match format {
-        PlainFormat::Human => report.render(&explanations),
-        PlainFormat::Json => report.json(&explanations),
+    let mut answers = Vec::new();
+    let mut first_error = None;
+    for node in nodes {
+        let origins = NodeOrigins { model, root, sources, node };
+        match query.setting {
+            None => answers.push((node, origins.all())),
+            // A host can have both Redis and memcached, and only one of them has the setting.
+            Some(name) => match origins.answers(name) {
+                Ok(found) => answers.push((node, found)),
+                Err(error) => first_error = first_error.or_else(|| Some(setting_error(name, &error))),
+            },
+        }
+    }
+    Ok(match (format, &answers[..]) {
+        (_, []) => return Err(first_error.unwrap_or_default()),
+        (PlainFormat::Human, all) => report::human(all),
+        (PlainFormat::Json, [only]) if named.is_ok() => report::node_json(only, sources),
+        (PlainFormat::Json, all) => report::selection_json(all, sources),
+    })
+}
+
+/// The nodes of a deployment or a host, as `drift` selects them. `as_node` says why the selector names no single node.
+fn selected_nodes<'m>(
+    model: &'m Model,
+    selector: &str,
+    as_node: &NodeLookupError,
+) -> Result<Vec<AnyNode<'m>>, String> {
+    select::nodes(model, &[selector.to_owned()]).map_err(|error| match as_node {
+        NodeLookupError::NotFound(_) if !is_node(selector) => error.to_string(),
+        NodeLookupError::Misspelled(_) if selector.starts_with('@') => error.to_string(),
+        _ => node_error(selector, as_node),
     })
 }
 

@@ -23,6 +23,7 @@ mod environments;
 mod exit_codes;
 mod first_spec;
 mod fix;
+mod fleets;
 mod generated_cli;
 mod hostile;
 mod import;

@@ -29,7 +29,7 @@ impl SpecRisks {
     pub(crate) fn find(&self, path: &str) -> Option<(&str, &[String])> {
         // The file writes `deployment` for the engine and the name of any deployment.
         let parts: Vec<&str> = match path.split('.').collect::<Vec<_>>()[..] {
-            ["redis" | "valkey" | "memcached" | "sentinels", _, ref rest @ ..] => {
+            ["redis" | "valkey" | "memcached" | "sentinels" | "profiles", _, ref rest @ ..] => {
                 [&["deployment"], rest].concat()
             }
             ref all => all.to_vec(),

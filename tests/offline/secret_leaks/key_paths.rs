@@ -63,7 +63,7 @@ fn walk(shape: &Shape, path: &mut KeyPath, visit: &mut dyn FnMut(&[String], Secr
     match shape {
         // A secret reference, such as `{ env = "NAME" }`.
         Shape::ExactlyOneKey(_) => visit(path, SecretKind::Reference),
-        Shape::Record(record) => walk_fields(record.fields, path, visit),
+        Shape::Record(record) | Shape::Profile(record) => walk_fields(record.fields, path, visit),
         Shape::WithSentinelSettings(record) => {
             walk_fields(record.fields, path, visit);
             visit(path, SecretKind::Directives(Scope::MonitoredPrimary));

@@ -298,7 +298,11 @@ impl CanarySpec {
     fn supports(&self, key_path: &KeyPath) -> bool {
         let is_key_password = key_path.last().is_some_and(|key| key == "key-file-password");
         let is_sentinel_user = key_path[0] == "sentinels" && key_path.iter().any(|key| key == "observer");
-        (!is_key_password || self.has_key_passwords()) && (!is_sentinel_user || self.has_sentinel_users())
+        // The other keys of a profile become keys of the deployments before any secret is read.
+        let is_merged = key_path[0] == "profiles" && key_path[2] != "config";
+        !is_merged
+            && (!is_key_password || self.has_key_passwords())
+            && (!is_sentinel_user || self.has_sentinel_users())
     }
 
     /// The key paths at which the spec has a secret. Panics if a declared one has none.

@@ -22,6 +22,9 @@ pub(super) fn markdown() -> String {
     let _ = writeln!(page, "\n## Tables\n\nKeys in bold are required, in one of the layers.");
     for section in &outline.sections {
         let _ = writeln!(page, "\n### {}\n\n{}", heading(section.record), section.introduction());
+        if section.kind == SectionKind::Profile {
+            continue;
+        }
         let _ = writeln!(page, "\n| key | value | |\n|---|---|---|");
         for field in section.record.fields.iter().chain(section.layer_keys()) {
             let key = match field.presence {
@@ -57,6 +60,8 @@ enum SectionKind {
     OneKey,
     /// A table that also takes Sentinel's settings as keys.
     WithSentinelSettings,
+    /// A table with the keys of a deployment, which are not listed again.
+    Profile,
 }
 
 impl Section {
@@ -71,6 +76,7 @@ impl Section {
             SectionKind::WithSentinelSettings => {
                 text.push_str(" `cachewright explain NAME` explains each of Sentinel's settings.");
             }
+            SectionKind::Profile => text.push_str(" It can have any key of a [deployment](#deployment)."),
             SectionKind::Root | SectionKind::Plain => {}
         }
         text
@@ -112,6 +118,13 @@ impl Outline {
             Shape::ExactlyOneKey(record) => self.visit_record(record, SectionKind::OneKey, path),
             Shape::WithSentinelSettings(record) => {
                 self.visit_record(record, SectionKind::WithSentinelSettings, path);
+            }
+            Shape::Profile(record) => {
+                self.sections.push(Section {
+                    record,
+                    paths: vec![path.to_owned()],
+                    kind: SectionKind::Profile,
+                });
             }
             Shape::List(item) => self.visit_shape(item, path),
             Shape::NameMap(item) => self.visit_shape(item, &format!("{path}.NAME")),
@@ -183,9 +196,10 @@ fn describe_type(shape: &Shape) -> String {
             _ => scalar.name.to_owned(),
         },
         Shape::Keywords(words) => enum_values(words),
-        Shape::Record(record) | Shape::ExactlyOneKey(record) | Shape::WithSentinelSettings(record) => {
-            link(record)
-        }
+        Shape::Record(record)
+        | Shape::ExactlyOneKey(record)
+        | Shape::WithSentinelSettings(record)
+        | Shape::Profile(record) => link(record),
         Shape::List(item) => format!("list of: {}", describe_type(item)),
         Shape::NameMap(item) => format!("table of names, each: {}", describe_type(item)),
         Shape::Lints(item) => {

@@ -36,6 +36,7 @@
 //! | what `--fix` applies | [`fix`] |
 //! | ignore comments and `--allow` | [`silence`] |
 //! | the advice for a finding in a shared layer | `layer_help.rs` |
+//! | findings at a range, a group or a variable | `shorthands.rs` |
 //! | what is still rendered of a spec with errors | `partial_render.rs` |
 
 pub mod example;
@@ -43,6 +44,7 @@ pub mod fix;
 mod layer_help;
 mod main_file;
 mod partial_render;
+mod shorthands;
 pub mod silence;
 
 use std::collections::BTreeSet;
@@ -175,6 +177,7 @@ pub fn compile_layers(
         let template_errors = check_templates(model, &built_in_templates());
         mark_unparsed_templates(&template_errors, &mut layers.sources);
         diagnostics.append(template_errors);
+        diagnostics = shorthands::adapt(&layers.shorthands, diagnostics);
         lowered = merge_duplicates(lowered_by_lints(model, today, &diagnostics));
         apply_lints(model, today, &mut diagnostics);
     }

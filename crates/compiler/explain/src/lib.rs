@@ -3,7 +3,7 @@
 //!
 //! - [`explain`] turns a topic into a [`Page`]: a rule, an error or log line, a guide, or a setting or command.
 //! - [`errors`] finds the page that explains an error reply or a log line. A new page in `docs/errors/` is listed there.
-//! - [`origin`] shows the value that one node gets for a setting, and where in the spec it comes from.
+//! - [`origin`] shows the value that a node gets for a setting or a key, and where in the spec it comes from.
 //! - [`markdown`] formats a page for a terminal.
 //! - [`schema`] builds the JSON Schema of specs, and [`rules`] the parts of rule pages that are generated.
 //!

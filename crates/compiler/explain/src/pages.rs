@@ -17,7 +17,7 @@ pub(crate) use pages;
 
 /// The name and text of each guide. The macro includes `docs/NAME.md`; the empty string selects no subdirectory.
 const GUIDES: &[(&str, &str)] = pages! { "":
-    "analyze" "apply" "apply-reference" "backup" "check" "cluster" "commands" "connect" "defaults" "diff" "drift" "drift-reference" "editor" "eviction" "files" "guide" "hit-rate" "hosts" "import" "install"
+    "analyze" "apply" "apply-reference" "backup" "check" "cluster" "commands" "connect" "defaults" "diff" "drift" "drift-reference" "editor" "eviction" "files" "fleets" "guide" "hit-rate" "hosts" "import" "install"
     "integrations" "json" "keyspaces" "language" "leaving" "leaving-bitnami" "libraries" "limits" "memcached" "memory" "modules" "moving-in" "performance" "platforms" "restore" "rollout" "secrets"
     "templates" "tls" "tutorial" "upgrade" "versions"
 };

@@ -8,11 +8,11 @@ use std::path::Path;
 
 use cachewright_diagnostic::{Sources, closest_match};
 use cachewright_model::spec::parse::parse;
-use cachewright_model::spec::{EXTENDS, FactsSpec, MAX_SPEC_BYTES, Spec, UNSET};
+use cachewright_model::spec::{EXTENDS, FactsSpec, MAX_SPEC_BYTES, Spec, UNSET, is_inventory};
 
 use super::FileError;
 
-/// Accepts layers, facts files and templates. `real_path` is `path` with its symlinks resolved.
+/// Accepts layers, inventories, facts files and templates. `real_path` is `path` with its symlinks resolved.
 ///
 /// A TOML or JSON file passes if most of its top-level keys are those of a spec.
 pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Result<(), FileError> {
@@ -31,6 +31,8 @@ pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Res
             let mut sources = Sources::default();
             let id = sources.add("layer.json", text);
             match parse(id, sources.get(id)) {
+                // Loading hides all its variables.
+                Ok(table) if is_inventory(&table) => true,
                 Ok(table) => is_majority(table.entries.keys().map(|key| is_spec_key(key))),
                 // A broken layer may pass, because JSON syntax errors are reported without quoting the file.
                 Err(_) => text.trim_start().starts_with('{'),

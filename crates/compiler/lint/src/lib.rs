@@ -59,11 +59,15 @@ mod threshold;
 
 use cachewright_diagnostic::{Audience, Diagnostic, Diagnostics, Fact, Facts, Owner, Rule};
 use cachewright_model::{Fleet, Model};
+use rayon::prelude::*;
 
 use self::context::{Context, Subject};
 pub use self::gaps::{Gap, gaps};
 pub use self::lints::{apply_lints, drop_consequences, is_entry_lowered, lint_level, lowered_by_lints};
 pub use self::rules::{check_running_release, first_outage, refusing_peers};
+
+/// For a smaller fleet, starting threads takes longer than it saves.
+const MIN_NODES_FOR_THREADS: usize = 100;
 
 /// A rule with one of the functions that check it.
 struct Check {
@@ -105,8 +109,7 @@ pub fn check_servers(fleet: &Fleet<'_>) -> Diagnostics {
 fn run(fleet: &Fleet<'_>, spec: Option<&Model>) -> Diagnostics {
     let known = fleet.knowledge.known;
     let audience = if known.has(Fact::Spec) { Audience::Spec } else { Audience::Files };
-    let mut diagnostics = Diagnostics::default();
-    for check in inventory::iter::<Check>().filter(|check| check.rule.applies(known)) {
+    let run_check = |check: &&Check| {
         let mut found = check.subject.run(check.rule, fleet, spec);
         // Drop the help that is meant for the other kind of input, and then the findings about sets for which the
         // rule's facts are not known.
@@ -114,9 +117,16 @@ fn run(fleet: &Fleet<'_>, spec: Option<&Model>) -> Diagnostics {
             diagnostic.help.retain(|help| help.audience.is_none_or(|only| only == audience));
             check.rule.applies(facts_about_owner(fleet, diagnostic))
         });
-        diagnostics.append(found);
-    }
-    diagnostics
+        found
+    };
+    let checks: Vec<&Check> = inventory::iter::<Check>().filter(|check| check.rule.applies(known)).collect();
+    let found: Vec<Diagnostics> =
+        if fleet.sets.iter().map(|set| set.nodes.len()).sum::<usize>() < MIN_NODES_FOR_THREADS {
+            checks.iter().map(run_check).collect()
+        } else {
+            checks.par_iter().with_max_len(1).map(run_check).collect()
+        };
+    found.into_iter().flatten().collect()
 }
 
 /// What is known about the set of a finding. One fleet can have sets on several platforms, and less is known on some of them.

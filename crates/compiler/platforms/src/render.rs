@@ -66,11 +66,11 @@ fn render_selected<'a>(
     let templates: Vec<_> = platforms.iter().flat_map(|(backend, _)| backend.templates()).copied().collect();
 
     let mut renderer = Renderer::new(model, options, &templates)?;
-    for deployment in &deployments {
+    renderer.add_each(&deployments, |renderer, deployment| {
         if deployment.managed.is_none() {
             renderer.add_node_files(deployment);
         }
-    }
+    });
     for (backend, deployments) in platforms {
         backend.render(&mut renderer, &deployments);
     }

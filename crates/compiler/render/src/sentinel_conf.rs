@@ -10,7 +10,7 @@ use super::error::RenderErrorKind;
 use super::incomplete::start_guard;
 use super::renderer::{FileLocation, Renderer};
 use super::sentinel_lines::SentinelLines;
-use super::server_conf::{WriteOptions, install_policy, render_block, shared_block};
+use super::server_conf::{WriteOptions, install_policy, own_block, shared_block};
 use super::start_script;
 
 pub(super) const FILE_NAME: &str = "sentinel.conf";
@@ -72,7 +72,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, set: &'a Deployment) {
     let name = comment_text(&set.name);
     for sentinel in &set.nodes {
         let location = FileLocation { node: Some(&sentinel.id), ..all_nodes };
-        let (overrides, errors) = render_block(&sentinel.config.settings.own, options);
+        let (overrides, errors) = own_block(sentinel, options);
         for error in errors {
             renderer.add_error(location, error);
         }

@@ -46,9 +46,9 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
     let spec = comment_text(&renderer.model.name);
     let name = comment_text(dir);
     let admin = deployment.admin();
-    for (node, peers) in &start_script::nodes_with_peers(deployment) {
+    renderer.add_each(&start_script::nodes_with_peers(deployment), |renderer, (node, peers)| {
         let location = FileLocation { dir, node: Some(&node.id), file };
-        let (mut overrides, mut errors) = render_block(&node.config.settings.own, options);
+        let (mut overrides, mut errors) = own_block(node, options);
         if options.is_plain {
             errors.extend(add_first_role(&mut overrides, renderer.model, deployment, node).err());
         }
@@ -81,7 +81,7 @@ pub(super) fn emit<'a>(renderer: &mut Renderer<'a>, deployment: &'a Deployment) 
             }
             Err(error) => renderer.add_error(location, error),
         }
-    }
+    });
 }
 
 /// Adds `replicaof`, if the node starts as a replica and no sentinels can tell it so.
@@ -197,22 +197,36 @@ pub(super) fn shared_block<'m>(
     deployment: &'m Deployment,
     options: WriteOptions<'_>,
 ) -> (ConfBlock<'m>, Vec<RenderErrorKind>) {
-    let (mut block, mut errors) = render_block(&deployment.shared_settings, options);
+    let (mut block, mut errors) = render_block(&deployment.shared_settings, options, None);
     if options.is_plain && !deployment.users.is_empty() {
         errors.extend(users_acl::add_user_lines(&mut block, deployment, options.resolver));
     }
     (block, errors)
 }
 
-/// Renders the settings, and returns an error for each one that cannot be written.
-pub(super) fn render_block<'m>(
+/// The lines that only this node has, and an error for each one that cannot be written.
+pub(super) fn own_block<'m>(
+    node: &'m Node,
+    options: WriteOptions<'_>,
+) -> (ConfBlock<'m>, Vec<RenderErrorKind>) {
+    render_block(&node.config.settings.own, options, Some("Set for this node alone."))
+}
+
+/// `comment` goes above each setting that the spec writes.
+fn render_block<'m>(
     settings: &'m Settings,
     options: WriteOptions<'_>,
+    comment: Option<&str>,
 ) -> (ConfBlock<'m>, Vec<RenderErrorKind>) {
     let mut block = ConfBlock::default();
     let mut errors = Vec::new();
     for setting in settings.list().filter(|setting| !is_server_managed(setting)) {
         let mut text = String::new();
+        if let Some(comment) = comment
+            && matches!(setting.origin, Origin::Profile(_) | Origin::Deployment(_) | Origin::Node(_))
+        {
+            push_comment(&mut text, comment);
+        }
         match write_setting(&mut text, setting, options) {
             Ok(secrets) => block.add(section(setting), &setting.name, text, secrets),
             Err(error) => errors.push(error),
@@ -238,9 +252,6 @@ fn write_setting(
     options: WriteOptions<'_>,
 ) -> Result<Vec<SecretSlot>, RenderErrorKind> {
     let name = setting.name.as_str();
-    if matches!(setting.origin, Origin::Node(_)) {
-        push_comment(text, "Set for this node alone.");
-    }
     if let Some(reference) = setting.secret() {
         return write_secret(text, name, reference, options);
     }

@@ -1,6 +1,6 @@
 //! Draws the topology. This file computes the layout; the templates in `templates/graph/` produce the output.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::escape;
 use cachewright_diagnostic::output::table::{truncate, truncate_middle};
@@ -26,7 +26,8 @@ struct Graph<'m> {
     name: &'m str,
     zones: Vec<GraphZone<'m>>,
     nodes: Vec<GraphNode>,
-    columns: usize,
+    /// For each column, the indexes of its nodes.
+    columns: Vec<Vec<usize>>,
     rows: usize,
 }
 
@@ -108,11 +109,19 @@ pub fn draw_without_spec(live: &[Analysis<'_>], format: GraphFormat) -> String {
         start += deployment.nodes.len();
     }
 
-    let columns = hosts.len();
+    let columns = by_column(&nodes, hosts.len());
     let hosts = hosts.into_iter().enumerate().map(|(column, name)| GraphHost { name, address: "", column });
     let zones = vec![GraphZone { name: None, hosts: hosts.collect() }];
     let name = live.first().map_or("", |deployment| deployment.name);
     render(&Graph { name, zones, nodes, columns, rows }, format)
+}
+
+fn by_column(nodes: &[GraphNode], count: usize) -> Vec<Vec<usize>> {
+    let mut columns = vec![Vec::new(); count];
+    for (index, node) in nodes.iter().enumerate() {
+        columns[node.column].push(index);
+    }
+    columns
 }
 
 /// Stacks the nodes of each column, from the row `first` on. Returns the first row that stays free.
@@ -148,7 +157,8 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
     let mut hosts: Vec<HostId> = all.iter().map(|node| node.host()).collect();
     hosts.sort_by_key(|id| (model.host(*id).zone(), *id));
     hosts.dedup();
-    let column = |id: HostId| hosts.iter().position(|other| *other == id).unwrap_or(0);
+    let columns: BTreeMap<HostId, usize> = hosts.iter().copied().zip(0..).collect();
+    let column = |id: HostId| columns[&id];
 
     let mut nodes: Vec<GraphNode> = all
         .iter()
@@ -174,7 +184,7 @@ fn graph<'m>(model: &'m Model, live: &[Analysis<'_>]) -> Graph<'m> {
         });
         zones.push(GraphZone { name: model.host(ids[0]).zone(), hosts: zone_hosts.collect() });
     }
-    Graph { name: &model.name, zones, nodes, columns: hosts.len(), rows }
+    Graph { name: &model.name, zones, columns: by_column(&nodes, hosts.len()), nodes, rows }
 }
 
 /// Points each sentinel at the primaries that it monitors. `spec_nodes` and `nodes` have the same indexes.
@@ -187,8 +197,9 @@ fn link_sentinels(model: &Model, spec_nodes: &[AnyNode<'_>], nodes: &mut [GraphN
             .monitored_deployments(node.deployment)
             .map(|(deployment, ..)| deployment.name.as_str())
             .collect();
+        let watched: BTreeSet<&str> = names.iter().copied().collect();
         nodes[index].watches = (0..nodes.len())
-            .filter(|&other| nodes[other].is_primary && names.contains(&nodes[other].deployment.as_str()))
+            .filter(|&other| nodes[other].is_primary && watched.contains(nodes[other].deployment.as_str()))
             .collect();
         nodes[index].detail = format!("watches {}", names.join(", "));
     }
@@ -203,7 +214,7 @@ fn node_from_spec(index: usize, node: &AnyNode<'_>) -> GraphNode {
         NodeKind::Sentinel => return GraphNode { role: "sentinel", ..base },
         NodeKind::Memcached => return GraphNode { role: "memcached", ..base },
     }
-    let position = deployment.nodes.iter().position(|other| other.id == *node.id()).unwrap_or(0);
+    let position = deployment.nodes.element_offset(node.node).unwrap_or(0);
     let (primary, shard) = deployment.topology.primary_and_shard(position);
     GraphNode {
         role: if primary == position { "primary" } else { "replica" },

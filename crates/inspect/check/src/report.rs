@@ -1,5 +1,7 @@
 //! The table of servers and the summary line that `check` ends with.
 
+use std::collections::BTreeMap;
+
 use cachewright_diagnostic::output::json::CheckReport;
 use cachewright_diagnostic::output::table::TextTable;
 use cachewright_diagnostic::output::{LevelCounts, json};
@@ -10,6 +12,8 @@ use crate::{Coverage, ServerRow};
 
 /// More rows than this would bury the findings above them.
 const MAX_UNCHECKED_ROWS: usize = 10;
+/// More rows than this that differ only in their names become one.
+const MAX_ALIKE_ROWS: usize = 4;
 
 const NO_SERVERS: &str = "\
 no Redis, Valkey or memcached servers found
@@ -21,6 +25,24 @@ const USE_URL: &str = "\
 To check a running server instead, `cachewright import --url URL -o cachewright.toml` writes its spec.
 `cachewright drift FILE --url URL` compares the server with its rendered configuration file.
 ";
+
+impl ServerRow {
+    /// The cells of its row after its name: the version, the place, and how much was checked.
+    fn cells(&self) -> [String; 3] {
+        let version = match self.release {
+            Some(release) if self.is_release_assumed => format!("{release} (assumed)"),
+            Some(release) => release.to_string(),
+            None => "unknown".to_owned(),
+        };
+        let unknown: Vec<&str> = self.unknown.iter().map(String::as_str).collect();
+        let checked = match self.coverage {
+            Coverage::Settings => "settings".to_owned(),
+            Coverage::Partial => format!("partly (unknown: {})", unknown.join(", ")),
+            Coverage::None => "no".to_owned(),
+        };
+        [version, format!("{}:{}", self.file, self.line), checked]
+    }
+}
 
 /// Something that could not be read.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,26 +73,24 @@ impl Inventory {
         if self.servers.is_empty() {
             return String::new();
         }
+        let mut alike: BTreeMap<[String; 3], Vec<&ServerRow>> = BTreeMap::new();
+        for server in &self.servers {
+            alike.entry(server.cells()).or_default().push(server);
+        }
         let mut table = TextTable::with_header(["SERVER", "VERSION", "WHERE", "CHECKED"]);
         for server in &self.servers {
-            let copies = if server.copies == 1 { String::new() } else { format!(" ×{}", server.copies) };
-            let version = match server.release {
-                Some(release) if server.is_release_assumed => format!("{release} (assumed)"),
-                Some(release) => release.to_string(),
-                None => "unknown".to_owned(),
+            let cells = server.cells();
+            let (name, copies) = match &alike[&cells][..] {
+                all if all.len() <= MAX_ALIKE_ROWS => (server.name.clone(), server.copies),
+                [first, ..] if !std::ptr::eq(*first, server) => continue,
+                all => (
+                    format!("{} and {} more", server.name, all.len() - 1),
+                    all.iter().map(|server| server.copies).sum(),
+                ),
             };
-            let unknown: Vec<&str> = server.unknown.iter().map(String::as_str).collect();
-            let checked = match server.coverage {
-                Coverage::Settings => "settings".to_owned(),
-                Coverage::Partial => format!("partly (unknown: {})", unknown.join(", ")),
-                Coverage::None => "no".to_owned(),
-            };
-            table.row([
-                server.name.clone() + &copies,
-                version,
-                format!("{}:{}", server.file, server.line),
-                checked,
-            ]);
+            let copies = if copies == 1 { String::new() } else { format!(" ×{copies}") };
+            let [version, place, checked] = cells;
+            table.row([name + &copies, version, place, checked]);
         }
         table.render(None) + "\n"
     }

@@ -1,13 +1,11 @@
-//! Changes of a deployment as a whole: its topology, the slots and shards of a cluster, and the members of a memcached
-//! pool.
+//! Changes of a deployment as a whole: its topology, and the slots and shards of a cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
+use std::ptr;
 
-use cachewright_change::memcached::PoolChange;
 use cachewright_change::risks::{Harm, empty_promotion};
 use cachewright_change::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
-use cachewright_diagnostic::pluralize;
 use cachewright_model::{AnyNode, Deployment, Model, Node, Origin, SLOT_COUNT, Slots, Topology};
 use cachewright_plan::moved_slots;
 
@@ -17,9 +15,14 @@ use super::{Diff, NodeDiff, ServerPair, declared_config};
 /// Adds the changes of all deployments that both specs have, except those in `skipped`. `diff` must already have the
 /// changes of the nodes.
 pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &mut Diff<'_>) {
+    let old_deployments: BTreeMap<&String, &Deployment> =
+        old.servers().map(|old| (&old.name.value, old)).collect();
+    // The only old nodes that a diff refers to are those that the edit removes.
+    let in_diff: BTreeSet<*const Node> =
+        diff.nodes.iter().map(|entry| ptr::from_ref(entry.node.node)).collect();
     for deployment in new.servers().filter(|deployment| !skipped.contains(&deployment.name.value)) {
         let name = &deployment.name.value;
-        let Some(previous) = old.servers().find(|other| other.name.value == *name) else { continue };
+        let Some(&previous) = old_deployments.get(name) else { continue };
         let mut changes = Vec::from_iter(topology_change(previous, deployment));
         changes.extend(replica_of_change(previous, deployment));
 
@@ -42,7 +45,7 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
         }
 
         // With all nodes replaced, no pair of nodes was compared, and a change of access would go unnoticed.
-        if previous.nodes.iter().all(|node| is_removed(node, diff)) {
+        if previous.nodes.iter().all(|node| in_diff.contains(&ptr::from_ref(node))) {
             changes.extend(access_changes((old, previous), (new, deployment)));
         }
         changes.extend(empty_replica(deployment, diff));
@@ -56,7 +59,7 @@ pub(super) fn add_changes(old: &Model, new: &Model, skipped: &[String], diff: &m
         let Some(previous) = old.memcached().find(|other| other.name.value == pool.name.value) else {
             continue;
         };
-        if let Some(change) = pool_change(&addresses(old, previous), &addresses(new, pool)) {
+        if let Some(change) = super::pool::change((old, previous), (new, pool)) {
             diff.deployments.push((pool.name.value.clone(), change.with_span(Some(pool.name.span))));
         }
     }
@@ -111,22 +114,8 @@ fn empty_replica(deployment: &Deployment, diff: &Diff<'_>) -> Option<Change> {
     Some(change.risky(Hazard::new([Risk::DataLoss], warning)))
 }
 
-/// Whether the edit removes a node of the old spec. Those are the only old nodes that a diff refers to.
-fn is_removed(old_node: &Node, diff: &Diff<'_>) -> bool {
-    diff.nodes.iter().any(|entry| std::ptr::eq(entry.node.node, old_node))
-}
-
 fn addresses<'m>(model: &'m Model, pool: &Deployment) -> Addresses<'m> {
     pool.nodes.iter().map(|node| (model.host(node.host).address.value.as_str(), node.port)).collect()
-}
-
-fn pool_change(before: &Addresses<'_>, after: &Addresses<'_>) -> Option<Change> {
-    let kept = before.intersection(after).count();
-    let hazard = PoolChange { kept, added: after.len() - kept, removed: before.len() - kept }.hazard()?;
-    let live = ComparedValue::Text(pluralize(before.len(), "server"));
-    let others = if before.len() == after.len() { ", at other addresses" } else { "" };
-    let wanted = ComparedValue::Text(pluralize(after.len(), "server") + others);
-    Some(Change::new(Subject::Topology, ChangeClass::Changed, wanted, live).risky(hazard))
 }
 
 /// The changes that expose a deployment or lock its clients out, for a deployment whose nodes are all replaced. No old

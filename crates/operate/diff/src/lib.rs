@@ -60,6 +60,7 @@ mod new_servers;
 mod nodes;
 pub mod output_dir;
 mod platforms;
+mod pool;
 pub mod report;
 pub mod repository;
 mod rules;
@@ -80,6 +81,7 @@ pub use cachewright_plan::DiffSide;
 use cachewright_plan::same_servers;
 use cachewright_servers::catalog::Target;
 use cachewright_servers::names::BIND;
+use rayon::prelude::*;
 
 pub(crate) use self::existing::diff_existing;
 pub use self::findings::{FindingState, Findings};
@@ -126,20 +128,21 @@ impl NodeDiff<'_> {
 }
 
 /// A function that compares the old node of a pair with the new one.
-type CompareNodes<'f, 'm> = dyn Fn(&AnyNode<'m>, &AnyNode<'m>) -> NodeDiff<'m> + 'f;
+type CompareNodes<'f, 'm> = dyn Fn(&AnyNode<'m>, &AnyNode<'m>) -> NodeDiff<'m> + Sync + 'f;
 
 impl<'m> Diff<'m> {
     /// Lists the matched nodes that differ, and all added and removed nodes.
     fn from_pairs(pairs: nodes::NodePairs<'m>, compare: &CompareNodes<'_, 'm>) -> Self {
         let mut diff = Diff::default();
-        diff.nodes.extend(pairs.matched.iter().map(|(old_node, new_node)| compare(old_node, new_node)));
+        diff.nodes
+            .par_extend(pairs.matched.par_iter().map(|(old_node, new_node)| compare(old_node, new_node)));
         diff.nodes.retain(|entry| !entry.changes.is_empty());
         let remaining = pairs.remaining_groups();
         diff.nodes.extend(pairs.added.into_iter().map(nodes::added));
         for node in pairs.removed {
             diff.nodes.push(nodes::removed(node, remaining.contains(&node.group_dir())));
         }
-        diff.nodes.sort_by_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
+        diff.nodes.sort_by_cached_key(|entry| (entry.node.group_dir(), entry.node.id().clone()));
         diff
     }
 

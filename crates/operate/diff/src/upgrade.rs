@@ -9,7 +9,9 @@ use std::path::PathBuf;
 use cachewright_compile::Compiled;
 use cachewright_compile::fix::{FixOutcome, is_template};
 use cachewright_diagnostic::edits::{is_json, resolve};
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Edit, Level, Source, SourceId, Sources, quoted_list};
+use cachewright_diagnostic::{
+    Diagnostic, Diagnostics, Edit, Level, Source, SourceId, Sources, Span, quoted_list,
+};
 use cachewright_model::spec::UNSET;
 use cachewright_model::spec::parse::{parse, root_key_occurrences};
 use cachewright_model::spec::raw::RawValue;
@@ -91,18 +93,31 @@ pub(crate) fn upgrade_edits(
     }
     let main = model.span.source;
 
-    let mut edits = Vec::new();
+    // A version from a profile must not change for the deployments that are left out.
+    let names: BTreeSet<_> = selected.iter().map(|deployment| deployment.owner()).collect();
+    let left_out = all.iter().filter(|deployment| !names.contains(&deployment.owner()));
+    let must_stay: BTreeSet<Span> = left_out.map(|deployment| deployment.version_span).collect();
+
+    let mut replaced = BTreeSet::new();
     // Other specs may share a layer, so a version from a layer is overridden in the main file, not edited in place.
-    let mut overrides = Vec::new();
+    let mut overrides = BTreeSet::new();
     for deployment in selected.iter().filter(|deployment| deployment.target.versions != versions) {
+        let span = deployment.version_span;
         // A change of engine has to edit every layer anyway, and `override_versions` can only write TOML.
         let keeps_engine = engine.is_none_or(|engine| engine == deployment.target.engine);
-        if deployment.version_span.source != main && keeps_engine && !is_json(compiled.sources.get(main)) {
-            overrides.push(*deployment);
+        if must_stay.contains(&span) {
+            overrides.insert([engine.map_or(deployment.section(), Engine::name), &deployment.name]);
+        } else if span.source != main && keeps_engine && !is_json(compiled.sources.get(main)) {
+            overrides.insert(match model.shorthands.profile_at(span) {
+                Some(profile) => ["profiles", profile],
+                None => [deployment.section(), &deployment.name],
+            });
         } else {
-            edits.push(Edit::Replace { span: deployment.version_span, text: format!("\"{versions}\"") });
+            replaced.insert(span);
         }
     }
+    let mut edits: Vec<Edit> =
+        replaced.into_iter().map(|span| Edit::Replace { span, text: format!("\"{versions}\"") }).collect();
     if let Some(engine) = engine {
         edits.extend(engine_edits(compiled, all, selected, engine)?);
     }
@@ -115,12 +130,12 @@ pub(crate) fn upgrade_edits(
     Ok(edits)
 }
 
-/// Rewrites the main file with its `edits`, and with a `version` for deployments that got theirs from a layer.
+/// Rewrites the main file with its `edits`, and with a `version` in each of `tables`: deployments or profiles.
 fn override_versions(
     sources: &Sources,
     main: SourceId,
     mut edits: Vec<Edit>,
-    deployments: &[&Deployment],
+    tables: &BTreeSet<[&str; 2]>,
     versions: VersionRange,
 ) -> Option<Edit> {
     let old = &sources.get(main).text;
@@ -133,10 +148,10 @@ fn override_versions(
     }
 
     let mut document: DocumentMut = text.parse().ok()?;
-    for deployment in deployments {
-        // Descend to the deployment's table, and create what is missing. An inline table can only hold inline tables.
+    for path in tables {
+        // Descend to the table, and create what is missing. An inline table can only hold inline tables.
         let mut item = document.as_item_mut();
-        for key in [deployment.section(), &deployment.name] {
+        for key in path {
             let mut table = Table::new();
             table.set_implicit(true);
             let empty =

@@ -21,7 +21,7 @@ use cachewright_model::{AnyNode, Deployment, Model, Origin, Service, Topology, i
 use cachewright_render::{NodeLayout, sha256_hex};
 use cachewright_servers::catalog::VersionRange;
 use cachewright_servers::names::{
-    ACLFILE, AUTH_FILE, BIND, BIND_SOURCE_ADDR, CLUSTER_CONFIG_FILE, DAEMON, DAEMONIZE, DIR,
+    ACLFILE, AUTH_FILE, BIND, BIND_SOURCE_ADDR, CLUSTER_CONFIG_FILE, CONN_LIMIT, DAEMON, DAEMONIZE, DIR,
     ENABLE_LARGEPAGES, ENABLE_SASL, INCLUDE, LISTEN, LOADMODULE, LOCK_MEMORY, LOGFILE, MAXCLIENTS, MAXMEMORY,
     MEMORY_FILE, MEMORY_LIMIT, MYID, NAPI_IDS, OOM_SCORE_ADJ, PIDFILE, REPLICAOF, SLAVEOF, SUPERVISED,
     TLS_CA_CERT_DIR, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_CLIENT_CERT_FILE, TLS_CLIENT_KEY_FILE,
@@ -166,7 +166,7 @@ fn shrink(limit: u64, kept: u64) -> u64 {
     limit.min(kept) + limit.saturating_sub(kept) / LIMIT_DIVISOR
 }
 
-/// The highest `maxclients` that a server accepts here. On a host, its unit raises the limit of open files, which needs root.
+/// The highest `maxclients` or `conn-limit` that a server accepts here. On a host, its unit raises the limit of open files, which needs root.
 fn max_clients() -> u64 {
     getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX).saturating_sub(Service::RESERVED_FDS)
 }
@@ -251,6 +251,17 @@ fn replace_plain_files(root: &mut RawTable, model: &Model) {
     }
 }
 
+/// Gives a node its own memory limit as a number, so that a percentage shrinks like any other limit.
+fn write_out_memory(group: &mut RawTable, node: &AnyNode<'_>) {
+    let own = &node.node.config.settings.own;
+    let Some(limit) = own.get(MAXMEMORY).or(own.get(MEMORY_LIMIT)) else { return };
+    let Some(span) = limit.origin.span() else { return };
+    if let Some(config) = node_table(group, node).and_then(|table| subtable(table, "config", span)) {
+        config.entries.retain(|_, entry| entry.key_span != span);
+        config.set(&limit.name, text(limit.spelling()), span);
+    }
+}
+
 impl LocalFleet {
     /// Rewrites `root`, the merged TOML tables from which `model` was compiled:
     /// 1. puts every group on hosts, and gives these loopback addresses;
@@ -278,6 +289,7 @@ impl LocalFleet {
                 rewriter.rewrite_group(group, &node, binaries);
                 modules::rewrite(group, node.deployment);
                 rewriter.move_data_dir(group, &node, model)?;
+                write_out_memory(group, &node);
             }
         }
         let mut addresses: Vec<String> =
@@ -467,7 +479,7 @@ impl Rewriter<'_> {
             *value = match (name.as_str(), number) {
                 (MAXMEMORY, Some(bytes)) => text(shrink(bytes, SMALL_LIMIT).next_multiple_of(1024)),
                 (MEMORY_LIMIT, Some(megabytes)) => text(shrink(megabytes, SMALL_MEMCACHED_MEGABYTES)),
-                (MAXCLIENTS, Some(clients)) if clients > max_clients() => text(max_clients()),
+                (MAXCLIENTS | CONN_LIMIT, Some(clients)) if clients > max_clients() => text(max_clients()),
                 (TLS_CERT_FILE | TLS_CLIENT_CERT_FILE | "ssl-chain-cert", _) => self.tls_file(CERT_FILE),
                 (TLS_KEY_FILE | TLS_CLIENT_KEY_FILE | "ssl-key", _) => self.tls_file(KEY_FILE),
                 (TLS_CA_CERT_FILE | "ssl-ca-cert", _) => self.tls_file(CA_FILE),
@@ -485,7 +497,8 @@ fn secret_file_name(table: &RawTable) -> Option<(String, Span)> {
     }
     ["env", "file"].into_iter().find_map(|key| match table.get(key)? {
         RawNode { value: RawValue::Text(name), span } => {
-            Some((name.trim_start_matches('/').replace(['/', ' '], "-"), *span))
+            // Without `$`, a variable in a path is not filled in, so all its nodes read the one file.
+            Some((name.trim_start_matches('/').replace(['/', ' ', '$', '{', '}'], "-"), *span))
         }
         _ => None,
     })

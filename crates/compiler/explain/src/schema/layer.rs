@@ -15,7 +15,9 @@ use std::fmt::Write as _;
 
 use cachewright_diagnostic::{Rule, RuleGroup};
 use cachewright_model::spec::shape::{Field, Presence, Record, ScalarSyntax, Shape, join_doc_lines};
-use cachewright_model::spec::{EXTENDS, NAME_PATTERN, Spec, UNSET};
+use cachewright_model::spec::{
+    EXTENDS, HostSpec, NAME_OR_RANGE_PATTERN, NAME_PATTERN, NodeSpec, Spec, UNSET,
+};
 use cachewright_servers::catalog::Catalog;
 use serde_json::{Map, Value, json};
 
@@ -77,9 +79,10 @@ impl SchemaBuilder<'_> {
                     words.keywords.iter().map(|(word, doc)| (*word, join_doc_lines(doc))).unzip();
                 json!({ "enum": words, "x-taplo": { "docs": { "enumValues": docs } } })
             }
-            Shape::Record(record) | Shape::ExactlyOneKey(record) | Shape::WithSentinelSettings(record) => {
-                self.record(shape, record, context)
-            }
+            Shape::Record(record)
+            | Shape::ExactlyOneKey(record)
+            | Shape::WithSentinelSettings(record)
+            | Shape::Profile(record) => self.record(shape, record, context),
             Shape::List(item) => {
                 let items = self.shape(item, SchemaContext { in_list: true, ..context });
                 json!({ "type": "array", "items": items })
@@ -186,11 +189,16 @@ impl SchemaBuilder<'_> {
 
     /// A table whose keys are names that the user chooses, such as `hosts`.
     fn named_entries_table(&mut self, item: &Shape, context: SchemaContext) -> Value {
+        let with_ranges = [HostSpec::RECORD.expecting, NodeSpec::RECORD.expecting];
+        let pattern = match item {
+            Shape::Record(record) if with_ranges.contains(&record.expecting) => NAME_OR_RANGE_PATTERN,
+            _ => NAME_PATTERN,
+        };
         let item = self.shape(item, context);
         json!({
             "type": "object",
             "properties": { UNSET.key: self.unset() },
-            "propertyNames": { "pattern": NAME_PATTERN },
+            "propertyNames": { "pattern": pattern },
             "additionalProperties": item,
         })
     }
@@ -272,7 +280,9 @@ fn definition_name(record: &Record, context: SchemaContext) -> String {
 fn contains_config(shape: &Shape) -> bool {
     match shape {
         Shape::Config => true,
-        Shape::Record(record) => record.fields.iter().any(|field| contains_config(&(field.shape)())),
+        Shape::Record(record) | Shape::Profile(record) => {
+            record.fields.iter().any(|field| contains_config(&(field.shape)()))
+        }
         Shape::NameMap(item) | Shape::List(item) => contains_config(item),
         _ => false,
     }

@@ -183,9 +183,8 @@ fn check_certificates(cx: &Context<'_>, servers: &ServerSet) -> Diagnostics {
         return diagnostics;
     }
     // A table without its certificate or key is already reported as `missing-key`.
-    if servers.tls.is_some()
-        && [TLS_CERT_FILE, TLS_KEY_FILE].iter().any(|name| servers.shared_settings.get(name).is_none())
-    {
+    let lacks = |name: &str| servers.nodes.iter().any(|node| node.config.setting(name).is_none());
+    if servers.tls.is_some() && (lacks(TLS_CERT_FILE) || lacks(TLS_KEY_FILE)) {
         return diagnostics;
     }
     for (problem, node) in tls_errors(servers) {

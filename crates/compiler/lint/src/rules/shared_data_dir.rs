@@ -77,11 +77,9 @@ fn check(cx: &Context<'_>) {
     // Group by pair of deployments, so that a clash that repeats on several hosts is reported only once.
     let mut shared: BTreeMap<[Owner<&str>; 2], Vec<(&DataDirClaim<'_>, &DataDirClaim<'_>)>> = BTreeMap::new();
     for same in claims.chunk_by(|a, b| (a.machine, &a.dir) == (b.machine, &b.dir)) {
-        for (index, other) in same.iter().enumerate() {
-            if let Some(first) = same[..index].iter().find(|first| claims_conflict(cx.fleet, first, other)) {
-                let owners = [first.servers.owner(), other.servers.owner()];
-                shared.entry(owners).or_default().push((first, other));
-            }
+        for (first, other) in conflicts(cx.fleet, same) {
+            let owners = [first.servers.owner(), other.servers.owner()];
+            shared.entry(owners).or_default().push((first, other));
         }
     }
     for pairs in shared.values() {
@@ -95,6 +93,40 @@ fn check(cx: &Context<'_>) {
             });
         }
     }
+}
+
+/// Each of the claims on one directory that conflicts with an earlier one, after the first such one.
+///
+/// Thousands of servers can share a directory on loopback addresses. So a claim is only compared with those that have one of
+/// its keys: addresses or files where nothing else can clash, and otherwise the directory itself.
+fn conflicts<'c, 'm>(
+    fleet: &Fleet<'_>,
+    claims: &'c [DataDirClaim<'m>],
+) -> Vec<(&'c DataDirClaim<'m>, &'c DataDirClaim<'m>)> {
+    let [first, _, ..] = claims else { return Vec::new() };
+    let only_files_clash = first.dir == WORKING_DIR
+        || claims.iter().all(|claim| can_share_dir(fleet, claim) && !claim.servers.is_sentinel());
+    let only_addresses_clash = claims.iter().all(uses_default_dir);
+
+    let mut found = Vec::new();
+    let mut by_key: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for (index, claim) in claims.iter().enumerate() {
+        let keys: Vec<&str> = if only_files_clash {
+            claim.files.get_or_init(|| files(claim)).iter().map(String::as_str).collect()
+        } else if only_addresses_clash {
+            vec![claim.address]
+        } else {
+            vec![&claim.dir]
+        };
+        let first_conflict = |key: &&str| {
+            by_key.get(key)?.iter().copied().find(|other| claims_conflict(fleet, &claims[*other], claim))
+        };
+        found.extend(keys.iter().filter_map(first_conflict).min().map(|other| (&claims[other], claim)));
+        for key in keys {
+            by_key.entry(key).or_default().push(index);
+        }
+    }
+    found
 }
 
 /// `None` if it is not certain which directory of which machine the node writes to.

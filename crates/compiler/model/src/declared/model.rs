@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Span, Spanned};
 
-use crate::spec::{Lint, McpSpec, NameMap};
+use crate::spec::{Lint, McpSpec, NameMap, Shorthands};
 use crate::{CustomTemplates, Deployment, Fleet, Host, HostId, Keyspace, Knowledge, Monitor, Topology};
 
 /// A resolved spec. Lists are sorted by name.
@@ -33,6 +33,7 @@ pub struct Model {
     pub lints: NameMap<Lint>,
     /// What the defaults have filled in, which tells a base layer from an environment.
     pub assumptions: BTreeSet<Assumption>,
+    pub shorthands: Shorthands,
     /// The span of the whole spec, for diagnostics that have no more specific location.
     pub span: Span,
 }
@@ -53,6 +54,7 @@ impl Model {
             mcp: None,
             lints: NameMap::default(),
             assumptions: BTreeSet::new(),
+            shorthands: Shorthands::default(),
             span,
         }
     }

@@ -3,15 +3,19 @@
 //!
 //! A table may itself be merged from several *layers*, the files of a spec. That has happened before it gets here.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Owner, Sources, Span, Spanned, Syntax, builtin};
 use cachewright_servers::catalog::Target;
 use cachewright_servers::catalog::sentinel::SentinelScope;
 use cachewright_servers::names::REQUIREPASS;
 
+use super::per_node::needs_node;
 use super::resolve::{self, ResolvedName};
 use super::setting::{self, ParsedEntry, RawSetting};
+use crate::spec::variables::{DEPLOYMENT, fill_in};
 use crate::spec::{ConfigEntry, ConfigTable, SecretRef};
 use crate::{Doubt, Doubts, Origin, Setting, SettingKey, Settings};
 
@@ -116,6 +120,18 @@ pub struct MergedConfig {
     pub invalid_settings: BTreeSet<String>,
     /// Settings whose value memcached or Sentinel misinterprets. They are still checked for conflicts with other options.
     pub misread_options: BTreeMap<String, Span>,
+    /// The settings that wait for a node. They are not in `settings`.
+    pub(super) per_node: BTreeMap<String, Arc<PerNodeSetting>>,
+}
+
+/// A setting that [`super::per_node::fill`] parses for each node.
+#[derive(Debug)]
+pub(super) struct PerNodeSetting {
+    pub entry: ConfigEntry,
+    pub resolved: ResolvedName,
+    pub level: ConfigLevel,
+    /// See [`Setting::overridden`].
+    pub overridden: Box<[Origin]>,
 }
 
 impl MergedConfig {
@@ -130,17 +146,73 @@ impl MergedConfig {
         resolved: &ResolvedName,
         parsed: Option<ParsedEntry>,
     ) {
-        let name = resolved.name().to_owned();
-        let Some(parsed) = parsed else {
-            self.settings.record_dropped(&name, raw.span);
-            self.invalid_settings.insert(name);
-            return;
+        let overridden = self.origins_before(parent, level, overridden_spans, resolved.name());
+        self.insert(level, raw, overridden, resolved, parsed);
+    }
+
+    /// Where a setting was set before, highest precedence first: lower layers of the same table, then earlier tables.
+    fn origins_before(
+        &self,
+        parent: Option<&Settings>,
+        level: ConfigLevel,
+        overridden_spans: &[Span],
+        name: &str,
+    ) -> Box<[Origin]> {
+        let mut origins: Vec<Origin> =
+            overridden_spans.iter().rev().map(|span| level.origin(*span)).collect();
+        if let Some(previous) = self.per_node.get(name) {
+            origins.push(previous.level.origin(previous.entry.name.span));
+            origins.extend(&previous.overridden);
+        } else if let Some(previous) = self.settings.get(name).or_else(|| parent?.get(name)) {
+            origins.extend(previous.origins());
+        }
+        origins.into()
+    }
+
+    /// Parses an entry of a spec, and adds it.
+    pub(super) fn add_entry(
+        &mut self,
+        level: ConfigLevel,
+        entry: &ConfigEntry,
+        resolved: &ResolvedName,
+        overridden: Box<[Origin]>,
+        context: ConfigContext<'_>,
+        diagnostics: &mut Diagnostics,
+    ) {
+        let (line_spans, texts) = setting::items_and_texts(entry);
+        let raw = RawSetting {
+            name: &entry.name,
+            span: entry.value.span,
+            line_spans: &line_spans,
+            texts: &texts,
+            context,
         };
-        let removed = self.settings.remove(&name);
-        let previous = removed.as_deref().or_else(|| parent.and_then(|parent| parent.get(&name)));
-        // Highest precedence first: lower layers of the same table, then earlier tables.
-        let layers = overridden_spans.iter().rev().map(|span| level.origin(*span));
-        let overridden = layers.chain(previous.into_iter().flat_map(Setting::origins)).collect();
+        let parsed = setting::parse_entry(entry, &raw, resolved, diagnostics);
+        self.insert(level, &raw, overridden, resolved, parsed);
+    }
+
+    pub(super) fn mark_invalid(&mut self, name: String, span: Span) {
+        self.settings.record_dropped(&name, span);
+        self.invalid_settings.insert(name);
+    }
+
+    /// The start of a node's own settings: those that wait for it.
+    pub(super) fn for_node(&self) -> MergedConfig {
+        MergedConfig { per_node: self.per_node.clone(), ..MergedConfig::default() }
+    }
+
+    fn insert(
+        &mut self,
+        level: ConfigLevel,
+        raw: &RawSetting<'_>,
+        overridden: Box<[Origin]>,
+        resolved: &ResolvedName,
+        parsed: Option<ParsedEntry>,
+    ) {
+        let name = resolved.name().to_owned();
+        self.per_node.remove(&name);
+        let Some(parsed) = parsed else { return self.mark_invalid(name, raw.span) };
+        self.settings.remove(&name);
 
         // A value that was reported as probably unintended is kept, but rules must not draw conclusions from it.
         if parsed.is_suspect {
@@ -201,7 +273,7 @@ pub(super) fn merge_config(
     for unset in &config.unset {
         let known = resolve::canonical_name(&unset.name, context);
         let name = known.unwrap_or(&unset.name);
-        let removed = merged.settings.remove(name).is_some();
+        let removed = merged.settings.remove(name).is_some() || merged.per_node.remove(name).is_some();
         let inherited = parent.is_some_and(|parent| parent.get(name).is_some());
         // `removed_entry` means that it already took effect when the layers were merged.
         if !removed && !inherited && !unset.removed_entry {
@@ -220,8 +292,7 @@ pub(super) fn merge_config(
         let resolved = match resolve::resolve(&entry.name, context, diagnostics) {
             Ok(resolved) => resolved,
             Err(name) => {
-                merged.settings.record_dropped(&name, entry.name.span);
-                merged.invalid_settings.insert(name);
+                merged.mark_invalid(name, entry.name.span);
                 continue;
             }
         };
@@ -235,17 +306,33 @@ pub(super) fn merge_config(
             merged.invalid_settings.insert(resolved.name().to_owned());
             continue;
         }
-        let (line_spans, texts) = setting::items_and_texts(entry);
-        let raw = RawSetting {
-            name: &entry.name,
-            span: entry.value.span,
-            line_spans: &line_spans,
-            texts: &texts,
-            context,
-        };
-        let parsed = setting::parse_entry(entry, &raw, &resolved, diagnostics);
-        merged.add(parent, level, &raw, &entry.overridden_spans, &resolved, parsed);
+        let overridden = merged.origins_before(parent, level, &entry.overridden_spans, resolved.name());
+        let entry = with_deployment(entry, context);
+        // All sentinels have the same settings for a primary.
+        let has_nodes = !matches!(context.scope, ConfigScope::Sentinel(_, SentinelScope::Primary));
+        if has_nodes && needs_node(resolved.name(), &entry) {
+            let name = resolved.name().to_owned();
+            merged.settings.remove(&name);
+            merged.forced_settings.retain(|other| *other != name);
+            let setting = PerNodeSetting { entry: entry.into_owned(), resolved, level, overridden };
+            merged.per_node.insert(name, Arc::new(setting));
+        } else {
+            merged.add_entry(level, &entry, &resolved, overridden, context, diagnostics);
+        }
     }
+}
+
+/// Whether an entry has `${deployment}`. Only those of profiles still do.
+pub(super) fn names_deployment(entry: &ConfigEntry) -> bool {
+    entry.value.has_text(|text| text.contains(DEPLOYMENT))
+}
+
+fn with_deployment<'e>(entry: &'e ConfigEntry, context: ConfigContext<'_>) -> Cow<'e, ConfigEntry> {
+    let mut entry = Cow::Borrowed(entry);
+    if names_deployment(&entry) {
+        fill_in(&mut entry.to_mut().value, DEPLOYMENT, context.owner.name());
+    }
+    entry
 }
 
 /// The error for a table that sets one directive under two of its names.

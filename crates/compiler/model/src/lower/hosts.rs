@@ -45,6 +45,11 @@ fn address_error(address: &Spanned<String>) -> Option<&'static str> {
     {
         return Some("write only the address; a deployment sets `port`, or lists this host as `NAME:PORT`");
     }
+    if text.contains('[') {
+        return Some(
+            "write an IPv6 address without brackets; only a range of hosts can have a range of addresses",
+        );
+    }
     let labels: Vec<&str> = text.trim_suffix('.').split('.').collect();
     // No top-level domain is a number, so this is a mistyped IP address such as `10.0.1.256`.
     let numeric = labels.last().is_some_and(|last| last.bytes().all(|b| b.is_ascii_digit()));

@@ -23,6 +23,7 @@ mod memcached;
 mod memcached_option;
 mod modules;
 mod nodes;
+mod per_node;
 mod platform;
 mod profiles;
 mod proxy;
@@ -151,6 +152,7 @@ pub fn lower(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) -> Mod
         mcp: integrations.and_then(|table| Some(table.mcp.clone()?.value)),
         lints: spec.lints.clone(),
         assumptions,
+        shorthands: layers.shorthands.clone(),
         span,
     }
 }

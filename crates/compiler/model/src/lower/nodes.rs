@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cachewright_diagnostic::{Diagnostic, Span, Spanned, builtin, closest_match, quoted_list};
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, closest_match, quoted_list};
 
 use super::context::Lowering;
+use super::per_node;
+use crate::spec::variables::{PORT, node_variable};
 use crate::spec::{DataDir, HostEntry, NameMap, NodeSpec, Platform, Port, TopologyKind};
 use crate::{Host, HostId, NodeId, NodeKind, Topology};
 
@@ -24,9 +26,10 @@ pub(super) struct BareNode {
 impl BareNode {
     /// The node's data directory: the deployment's, or a subdirectory of it if the node's name includes a port. In a
     /// container it is always a subdirectory, because the volume itself may belong to root. A plain file has only
-    /// the paths that the spec names.
+    /// the paths that the spec names, and so has a path with `${port}`.
     fn data_dir(&self, data_dir: &Spanned<DataDir>, host: &Host, platform: Platform) -> Spanned<String> {
-        if platform.has_plain_files() || (self.id.0 == host.name.value && !platform.has_containers()) {
+        let is_only_node = self.id.0 == host.name.value && !platform.has_containers();
+        if platform.has_plain_files() || is_only_node || data_dir.0.contains(PORT) {
             return data_dir.clone().map(|dir| dir.0);
         }
         data_dir.as_ref().map(|dir| format!("{}/{}", dir.0.trim_end_matches('/'), self.id))
@@ -108,11 +111,18 @@ pub(super) fn declared_data_dir(
     platform: Platform,
     node_specs: &NameMap<NodeSpec>,
     deployment_dir: Option<&Spanned<DataDir>>,
+    diagnostics: &mut Diagnostics,
 ) -> Option<Spanned<String>> {
-    match node_specs.get(&bare.id.0).and_then(|node| node.data_dir.clone()) {
-        Some(node_dir) => Some(node_dir.map(|dir| dir.0)),
-        None => deployment_dir.map(|dir| bare.data_dir(dir, host, platform)),
+    let written = match node_specs.get(&bare.id.0).and_then(|node| node.data_dir.clone()) {
+        Some(node_dir) => node_dir.map(|dir| dir.0),
+        None => bare.data_dir(deployment_dir?, host, platform),
+    };
+    if node_variable(&written).is_none() {
+        return Some(written);
     }
+    let dir = written.map(|dir| per_node::variables(bare, host).fill(&dir));
+    diagnostics.extend(DataDir::check(dir.as_ref().map(String::as_str)));
+    Some(dir)
 }
 
 /// Reports an empty list of hosts.
@@ -136,9 +146,15 @@ pub(super) fn report_undefined_nodes(
     specs: &NameMap<NodeSpec>,
     names: &[&str],
 ) {
+    if specs.is_empty() {
+        return;
+    }
+    let known: BTreeSet<&str> = names.iter().copied().collect();
+    // The names of a range share a span, and one error is enough for them.
+    let mut reported = BTreeSet::new();
     for entry in specs.entries() {
         let name = &entry.name;
-        if !names.contains(&name.value.as_str()) {
+        if !known.contains(name.as_str()) && reported.insert(name.span) {
             let title = format!("`{deployment}` has no node `{}`", name.value);
             let help = match closest_match(name, names.iter().copied()) {
                 Some(similar) => format!("did you mean `{similar}`?"),

@@ -3,7 +3,7 @@
 use cachewright_diagnostic::Diagnostics;
 use cachewright_servers::catalog::Target;
 
-use super::config::{ConfigContext, ConfigLevel, MergedConfig, merge_config};
+use super::config::{ConfigContext, ConfigLevel, MergedConfig, merge_config, names_deployment};
 use crate::spec::ConfigTable;
 
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ impl CachedProfiles<'_> {
 
 impl<'a> ProfileCache<'a> {
     /// Merges profiles. Only results without findings are cached, because findings are repeated for every deployment
-    /// that uses the profiles.
+    /// that uses the profiles. Nor are those with the name of the deployment.
     pub(super) fn merge(
         &mut self,
         profiles: &[&'a ConfigTable],
@@ -45,7 +45,9 @@ impl<'a> ProfileCache<'a> {
         for profile in profiles {
             merge_config(&mut merged, None, ConfigLevel::Profile, profile, context, &mut new_findings);
         }
-        if new_findings.is_empty() {
+        if new_findings.is_empty()
+            && !profiles.iter().flat_map(|profile| &profile.entries).any(names_deployment)
+        {
             self.cached.push(CachedProfiles {
                 profiles: profiles.to_vec(),
                 target: *context.target,

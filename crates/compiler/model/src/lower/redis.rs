@@ -4,7 +4,7 @@
 //! Settings are *explicit* if the spec writes them in a profile or a `config` table, and *derived* if they follow from
 //! hosts, topology, TLS or users. Other kinds of deployments reuse the helpers for logins and profiles.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cachewright_diagnostic::{Diagnostic, Diagnostics, Span, Spanned, builtin, quoted_list};
 use cachewright_servers::catalog::managed::ServiceVersion;
@@ -23,13 +23,16 @@ use super::references::ReferenceKind;
 use super::service::service;
 use super::target::target;
 use super::tls::{needs_tls_table, tls};
-use super::{backup, certificate_login, derived, managed, modules, replica_of, sentinel_example, set};
+use super::{
+    backup, certificate_login, derived, managed, modules, per_node, replica_of, sentinel_example, set,
+};
 use crate::lower::users::{UserInputs, users};
-use crate::spec::{DeploymentSpec, HostEntry, Platform, Replicas, TopologyKind};
+use crate::spec::variables::PORT;
+use crate::spec::{ConfigTable, DeploymentSpec, HostEntry, Platform, Replicas, TopologyKind};
 use crate::users::AclDialect;
 use crate::{
-    Deployment, Doubt, Doubts, Login, Monitor, Node, NodeKind, Part, ServerConfig, ServerSet, Settings, Tls,
-    Topology,
+    Deployment, Doubt, Doubts, Host, HostId, Login, Monitor, Node, NodeKind, Part, ServerConfig, ServerSet,
+    Settings, Tls, Topology,
 };
 
 /// Lowers every deployment whose engine, version and topology are known.
@@ -86,12 +89,11 @@ fn deployment(
     name: &Spanned<String>,
     record: &Spanned<DeploymentSpec>,
 ) -> Option<Deployment> {
-    let spec = &record.value;
+    let (spec, platform) = (&record.value, record.value.platform());
     // Look up names even if the version or a host is unknown, so that they count as used.
     let sentinel_set = referenced_sentinels(lowering, spec);
     let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
     let profiles = profiles(lowering, spec);
-    let platform = spec.platform();
     let (version, offered) = catalog_version(platform, engine, spec.version?, lowering.diagnostics)?;
     let mut target = target(engine, version, spec.build.as_deref(), &lowering.facts, lowering.diagnostics)?;
     target.build.modules = modules::features(spec);
@@ -108,10 +110,7 @@ fn deployment(
         sources: lowering.sources,
         scope: ConfigScope::Server,
     };
-    let mut explicit = lowering.profile_cache.merge(&profiles, context, lowering.diagnostics);
-    if let Some(config) = &spec.config {
-        merge_config(&mut explicit, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
-    }
+    let mut explicit = explicit_config(lowering, &profiles, spec, context);
     let (topology, layout) = spec.topology.zip(layout)?;
 
     let tls = tls(spec, topology, &target);
@@ -148,7 +147,11 @@ fn deployment(
     };
     let users = users(&inputs, lowering.diagnostics);
 
+    let hosts = layout.bare_nodes.iter().map(|node| &lowering.hosts[node.host.0]);
     let node_context = NodeContext {
+        announces_names: topology.value == TopologyKind::Cluster
+            && derived::can_announce_names(&target, hosts),
+        nodes_on_machine: &nodes_on_machine(&layout, &lowering.hosts),
         spec,
         topology,
         tls: tls.as_ref(),
@@ -195,6 +198,23 @@ fn deployment(
         lower_on_service(lowering, &mut deployment, version);
     }
     Some(deployment)
+}
+
+/// The settings that the spec writes for all nodes: those of the profiles, and then the deployment's own.
+fn explicit_config<'a>(
+    lowering: &mut Lowering<'a>,
+    profiles: &[&'a ConfigTable],
+    spec: &DeploymentSpec,
+    context: ConfigContext<'_>,
+) -> MergedConfig {
+    let mut explicit = lowering.profile_cache.merge(profiles, context, lowering.diagnostics);
+    if let Some(config) = &spec.config {
+        merge_config(&mut explicit, None, ConfigLevel::Deployment, config, context, lowering.diagnostics);
+    }
+    if spec.platform().is_managed() {
+        per_node::refuse(&mut explicit, context, lowering.diagnostics);
+    }
+    explicit
 }
 
 /// The tables that the spec has, but that a mistake has kept from becoming a login or TLS settings.
@@ -403,6 +423,30 @@ struct NodeContext<'a> {
     layout: &'a NodeLayout,
     /// The configuration of a node without any setting.
     base: &'a ServerConfig,
+    /// See [`derived::can_announce_names`].
+    announces_names: bool,
+    nodes_on_machine: &'a BTreeMap<Machine, usize>,
+}
+
+/// Where nodes have the same directories. All loopback addresses are one machine.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Machine {
+    Local,
+    Host(HostId),
+}
+
+impl Machine {
+    fn of(node: &BareNode, hosts: &[Host]) -> Self {
+        if hosts[node.host.0].is_loopback() { Machine::Local } else { Machine::Host(node.host) }
+    }
+}
+
+fn nodes_on_machine(layout: &NodeLayout, hosts: &[Host]) -> BTreeMap<Machine, usize> {
+    let mut counts = BTreeMap::new();
+    for node in &layout.bare_nodes {
+        *counts.entry(Machine::of(node, hosts)).or_default() += 1;
+    }
+    counts
 }
 
 /// Lowers one node, and adds the invalid settings in its own `config` to `doubts`.
@@ -423,12 +467,14 @@ fn node(
         first_user_span,
         layout,
         base,
+        announces_names,
+        nodes_on_machine,
     } = *node_context;
     let bare_nodes = &layout.bare_nodes;
     let platform = spec.platform();
 
     let node_spec = spec.nodes.get(&bare.id.0);
-    let mut node_explicit = MergedConfig::default();
+    let mut node_explicit = explicit.for_node();
     if let Some(config) = node_spec.and_then(|node| node.config.as_ref()) {
         merge_config(
             &mut node_explicit,
@@ -439,14 +485,16 @@ fn node(
             lowering.diagnostics,
         );
     }
+    let host = &lowering.hosts[bare.host.0];
+    per_node::fill(&mut node_explicit, bare, host, context, lowering.diagnostics);
     if lacks_tls_table {
         let diagnostic = derived::check_explicit_tls(&mut node_explicit, context);
         lowering.diagnostics.extend(diagnostic);
     }
     doubts.include(&node_explicit.doubts());
 
-    let host = &lowering.hosts[bare.host.0];
-    let mut data_dir = declared_data_dir(bare, host, platform, &spec.nodes, spec.data_dir.as_ref());
+    let mut data_dir =
+        declared_data_dir(bare, host, platform, &spec.nodes, spec.data_dir.as_ref(), lowering.diagnostics);
     if data_dir.is_none() && !platform.has_plain_files() {
         data_dir = Some(Spanned::new(
             format!("/var/lib/{}/{}-{}", context.target.engine, name.value, bare.port),
@@ -466,9 +514,8 @@ fn node(
     if !platform.is_managed() {
         let mut derived_settings = derived::listen_and_dir_settings(&inputs);
         derived_settings.extend(derived::announced_address(host, topology.value));
-        if topology.value == TopologyKind::Cluster {
-            let hosts = bare_nodes.iter().map(|node| &lowering.hosts[node.host.0]);
-            derived_settings.extend(derived::announced_name(&inputs, hosts));
+        if announces_names {
+            derived_settings.extend(derived::announced_name(&inputs));
         }
         // A plain file has the users in `user` lines.
         if !platform.has_plain_files()
@@ -476,13 +523,10 @@ fn node(
         {
             derived_settings.push(derived::acl_file(&spec.work_dir(dir, bare.port), span));
         }
-        let is_local = host.is_loopback();
-        let is_neighbor = |other: &BareNode| {
-            other.id != bare.id
-                && (other.host == bare.host || (is_local && lowering.hosts[other.host.0].is_loopback()))
-        };
-        let has_own_dir = spec.nodes.get(&bare.id.0).is_some_and(|node| node.data_dir.is_some());
-        let may_share_dir = platform.has_plain_files() && !has_own_dir && bare_nodes.iter().any(is_neighbor);
+        let has_own_dir = node_spec.is_some_and(|node| node.data_dir.is_some())
+            || spec.data_dir.as_ref().is_some_and(|dir| dir.0.contains(PORT));
+        let has_neighbors = nodes_on_machine[&Machine::of(bare, &lowering.hosts)] > 1;
+        let may_share_dir = platform.has_plain_files() && !has_own_dir && has_neighbors;
         if may_share_dir {
             derived_settings.extend(derived::data_file_names(bare, topology.value));
         }

@@ -16,6 +16,8 @@ use crate::spec::{DeploymentSpec, HostEntry, Spec, is_name, literal_secret_error
 pub(super) const MAX_LISTED_NAMES: usize = 12;
 /// How many further uses of an undefined name are shown.
 const MAX_RELATED_SPANS: usize = 3;
+/// A suggestion compares a name with all others. More undefined names than this are no typos anyway.
+const MAX_SUGGESTIONS: usize = 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display, strum::EnumIter)]
 #[strum(serialize_all = "lowercase")]
@@ -33,6 +35,10 @@ impl ReferenceKind {
             ReferenceKind::Profile => "[profiles]",
             ReferenceKind::Sentinels => "[sentinels]",
         }
+    }
+
+    fn help(self) -> String {
+        format!("declare it under {}", self.table())
     }
 
     fn undefined_rule(self) -> &'static Rule {
@@ -84,8 +90,12 @@ impl References {
                 .filter(|(name, _)| !self.spans.contains_key(&(kind, (**name).to_owned())))
                 .map(|(name, span)| (*name, *span))
                 .collect();
-            for ((_, name), spans) in self.spans.iter().filter(|((other, _), _)| *other == kind) {
-                if declared.contains_key(name.as_str()) {
+            let of_kind = self.spans.iter().filter(|((other, _), _)| *other == kind);
+            let undefined = of_kind.filter(|((_, name), _)| !declared.contains_key(name.as_str()));
+            for (index, ((_, name), spans)) in undefined.enumerate() {
+                if index >= MAX_SUGGESTIONS {
+                    diagnostics
+                        .extend(undefined_name(kind, name, spans).map(|error| error.help(kind.help())));
                     continue;
                 }
                 let Some(mut error) = undefined_name_diagnostic(kind, name, spans, &declared, &mut unused)
@@ -159,15 +169,8 @@ fn literal_secrets_in_profile(spec: &Spec, profile: &str) -> Vec<Diagnostic> {
     secrets.map(|span| literal_secret_error(Spanned::new("a password", span))).collect()
 }
 
-/// The error for a name that is used at `spans` but not declared. If it looks like a typo of an unused name, that name
-/// is removed from `unused`, so that it is not reported too.
-fn undefined_name_diagnostic(
-    kind: ReferenceKind,
-    name: &str,
-    spans: &BTreeSet<Span>,
-    declared: &BTreeMap<&str, Span>,
-    unused: &mut BTreeMap<&str, Span>,
-) -> Option<Diagnostic> {
+/// The error for a name that is used at `spans` but not declared, without help.
+fn undefined_name(kind: ReferenceKind, name: &str, spans: &BTreeSet<Span>) -> Option<Diagnostic> {
     let first = spans.first()?;
     // A URL may have a password.
     let subject = if name.contains('@') { "this".to_owned() } else { format!("`{name}`") };
@@ -176,6 +179,19 @@ fn undefined_name_diagnostic(
     for other in spans.iter().skip(1).take(MAX_RELATED_SPANS) {
         diagnostic = diagnostic.related(*other, "also used here");
     }
+    Some(diagnostic)
+}
+
+/// [`undefined_name`] with its help. If it looks like a typo of an unused name, that name
+/// is removed from `unused`, so that it is not reported too.
+fn undefined_name_diagnostic(
+    kind: ReferenceKind,
+    name: &str,
+    spans: &BTreeSet<Span>,
+    declared: &BTreeMap<&str, Span>,
+    unused: &mut BTreeMap<&str, Span>,
+) -> Option<Diagnostic> {
+    let diagnostic = undefined_name(kind, name, spans)?;
     if let Some(intended) = closest_match(name, unused.keys().copied())
         && let Some(span) = unused.remove(intended)
     {
@@ -184,17 +200,8 @@ fn undefined_name_diagnostic(
     }
     let known: Vec<&str> = declared.keys().copied().collect();
     Some(match closest_match(name, known.iter().copied()) {
-        Some(similar) => {
-            let declare = format!("declare it under {}", kind.table());
-            diagnostic.help(format!("did you mean `{similar}`? If not, {declare}"))
-        }
-        None if known.is_empty() || known.len() > MAX_LISTED_NAMES => {
-            diagnostic.help(format!("declare it under {}", kind.table()))
-        }
-        None => diagnostic.help(format!(
-            "declare it under {}, or use one of {}",
-            kind.table(),
-            quoted_list(&known)
-        )),
+        Some(similar) => diagnostic.help(format!("did you mean `{similar}`? If not, {}", kind.help())),
+        None if known.is_empty() || known.len() > MAX_LISTED_NAMES => diagnostic.help(kind.help()),
+        None => diagnostic.help(format!("{}, or use one of {}", kind.help(), quoted_list(&known))),
     })
 }

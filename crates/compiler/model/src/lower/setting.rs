@@ -24,7 +24,7 @@ use super::config::{ConfigContext, ConfigScope};
 use super::resolve::{ResolvedName, unverified_name};
 use super::{memcached_option, sentinel_setting, user_line};
 use crate::spec::raw::{RawNode, RawValue};
-use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret_error};
+use crate::spec::{ConfigEntry, Decode, Decoder, SecretRef, literal_secret_error, variables};
 use crate::{ConfigValue, words_as_values};
 
 /// The value of an entry, and whether it overrides a derived value: `{ override = … }`.
@@ -300,9 +300,12 @@ impl<'a> RawSetting<'a> {
         };
         let title = format!("the placeholder `{text}` of `{}` is not filled in", self.name.value);
         let help = if is_spec {
-            "write the value; use `nodes.NAME.config` for one node, layers (`extends`) for environments, and `{ env = \"NAME\" }` for secrets"
+            format!(
+                "a spec fills in {}; use layers (`extends`) for environments, and `{{ env = \"NAME\" }}` for secrets",
+                variables::ALL
+            )
         } else {
-            "fill it in before the server reads the file"
+            "fill it in before the server reads the file".to_owned()
         };
         diagnostics.push(
             Diagnostic::new(builtin::UNEXPANDED_PLACEHOLDER, self.span, title)

@@ -125,7 +125,10 @@ impl Lowering<'_> {
     /// Whether the `profiles` list of a deployment, or the `config` of a profile in it, could not be read.
     fn profiles_unreadable(&self, deployment: &Spanned<String>, spec: &DeploymentSpec) -> bool {
         let Some(names) = &spec.profiles else { return self.may_be_written(deployment, "profiles") };
-        names.iter().any(|name| self.spec.profiles.get(name).is_none_or(|profile| profile.config.is_none()))
+        names.iter().any(|name| match self.spec.profiles.get(name) {
+            Some(profile) => profile.config.is_none() && is_written(self.root, "profiles", name, "config"),
+            None => true,
+        })
     }
 
     /// Whether a user has a key, such as `password`, `rules` or `enabled`, that could not be read.

@@ -1,5 +1,7 @@
 //! Paths on hosts, limited to what every rendered file can contain.
 
+use cachewright_diagnostic::{Diagnostic, Spanned, builtin};
+
 use super::decode::{Decode, Decoder, report_invalid, report_wrong_type};
 use super::names::is_plain_path;
 use super::raw::{RawNode, RawValue};
@@ -44,6 +46,15 @@ const SYSTEM_DIRS: [&str; 19] = [
 ];
 
 impl DataDir {
+    /// The error for a path that cannot be a data directory.
+    pub(crate) fn check(path: Spanned<&str>) -> Option<Diagnostic> {
+        let reason = DataDir::rejection_reason(&path)?;
+        let title = format!("`{}` cannot be a data directory: it is {reason}", path.escape_debug());
+        let help =
+            "write the absolute path of a directory that only this server uses, such as \"/srv/redis\"";
+        Some(Diagnostic::new(builtin::INVALID_FIELD, path.span, title).help(help))
+    }
+
     fn rejection_reason(text: &str) -> Option<&'static str> {
         let parts: Vec<&str> = text.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
         if text.is_empty() || text.starts_with('~') {
@@ -65,11 +76,11 @@ impl Decode for DataDir {
         let RawValue::Text(text) = &node.value else {
             return report_wrong_type(node, Self::EXPECTED, decoder);
         };
-        let Some(reason) = DataDir::rejection_reason(text) else { return Some(DataDir(text.clone())) };
-        let title = format!("`{}` cannot be a data directory: it is {reason}", text.escape_debug());
-        let help =
-            "write the absolute path of a directory that only this server uses, such as \"/srv/redis\"";
-        report_invalid(node.span, title, help, decoder)
+        let Some(error) = DataDir::check(Spanned::new(text, node.span)) else {
+            return Some(DataDir(text.clone()));
+        };
+        decoder.diagnostics.push(error);
+        None
     }
 }
 
@@ -89,7 +100,7 @@ impl DescribeSyntax for HostPath {
         const PATH: &Scalar = &Scalar {
             name: "path on hosts",
             doc: "An absolute path of letters, digits and `-_.+@:/`, without `..`.",
-            forms: &[ScalarSyntax::Text(Some("^/[A-Za-z0-9_.+@:/-]+$"))],
+            forms: &[ScalarSyntax::Text(Some(r"^/([A-Za-z0-9_.+@:/-]|\$\{deployment\})+$"))],
         };
         Shape::Scalar(PATH)
     }

@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
+use cachewright_diagnostic::edits::is_json;
 use cachewright_diagnostic::{
     Diagnostic, Diagnostics, Location, SourceId, Sources, Span, Spanned, builtin, characters, closest_match,
 };
 
+use super::expand::{Inventory, Shorthands, expand, is_inventory};
 use super::merge::{extract_unset, merge_into};
 use super::parse::parse;
 use super::raw::{RawEntry, RawTable, RawValue};
@@ -22,7 +24,8 @@ use super::{FactsSpec, Spec, migration};
 /// The key that lists the base layers; every layer may have it.
 pub const EXTENDS: Field = Field {
     key: "extends",
-    doc: "The layers below this one, TOML or JSON, later ones over earlier ones. Paths start at this file. \
+    doc: "The layers below this one, TOML or JSON, later ones over earlier ones, or the output of \
+          `ansible-inventory --list`. Paths start at this file. \
           A file that several layers extend is merged once, at its first place.",
     presence: Presence::Optional,
     bounds: None,
@@ -100,12 +103,16 @@ pub(super) fn unreadable_help(path: &Path, reader: &dyn FileReader) -> String {
 #[expect(clippy::struct_excessive_bools, reason = "independent traits")]
 pub struct Layers {
     pub sources: Sources,
+    /// With profiles, ranges and groups written out.
     pub root: RawTable,
+    pub shorthands: Shorthands,
     /// The span of the whole main file.
     pub main_file_span: Option<Span>,
-    /// A layer could not be read, so a key that seems to be missing may be set there.
+    /// A layer or a range could not be read, so a key that seems to be missing may be set there.
     pub has_missing_layer: bool,
     pub has_syntax_error: bool,
+    /// Its ranges and profiles are past a limit.
+    pub is_too_large: bool,
     /// The main file itself could not be read.
     pub main_file_unreadable: bool,
     /// The spec's custom templates; `read_templates` puts them here.
@@ -118,8 +125,14 @@ pub struct Layers {
 
 /// Reads the layer at `path` and all layers that it extends.
 pub fn load(path: &Path, reader: &dyn FileReader, diagnostics: &mut Diagnostics) -> Layers {
-    let mut loader =
-        Loader { reader, diagnostics, layers: Layers::default(), stack: Vec::new(), merged: BTreeSet::new() };
+    let mut loader = Loader {
+        reader,
+        diagnostics,
+        layers: Layers::default(),
+        inventory: Inventory::default(),
+        stack: Vec::new(),
+        merged: BTreeSet::new(),
+    };
     match read(path, reader, &mut loader.layers.sources) {
         Err(reason) => {
             loader.layers.main_file_unreadable = true;
@@ -135,7 +148,14 @@ pub fn load(path: &Path, reader: &dyn FileReader, diagnostics: &mut Diagnostics)
             loader.merge_layer(path, id);
         }
     }
-    loader.layers
+    let Loader { mut layers, inventory, diagnostics, .. } = loader;
+    if !layers.has_syntax_error {
+        let expansion = expand(&mut layers.root, &inventory, layers.has_missing_layer, diagnostics);
+        layers.shorthands = expansion.shorthands;
+        layers.has_missing_layer = expansion.is_incomplete;
+        layers.is_too_large = expansion.is_too_large;
+    }
+    layers
 }
 
 /// A layer whose base layers are being read.
@@ -149,6 +169,7 @@ struct Loader<'a> {
     reader: &'a dyn FileReader,
     diagnostics: &'a mut Diagnostics,
     layers: Layers,
+    inventory: Inventory,
     /// The layers being read, outermost first.
     stack: Vec<OpenLayer>,
     /// The layers already merged. Merging one a second time would undo the overrides of later layers.
@@ -159,6 +180,13 @@ impl Loader<'_> {
     /// Merges what a layer extends, and then the layer itself.
     fn merge_layer(&mut self, path: &Path, id: SourceId) {
         let mut parsed = parse(id, self.layers.sources.get(id));
+        if let Ok(file) = &parsed
+            && is_json(self.layers.sources.get(id))
+            && is_inventory(file)
+        {
+            self.merged.insert(normalize(path));
+            return self.layers.sources.mark_secrets(self.inventory.read(file));
+        }
         conceal(id, parsed.as_mut().ok(), &mut self.layers.sources, self.diagnostics);
         for stray in characters::find(&self.layers.sources.get(id).text, |_| true) {
             self.diagnostics.push(stray.diagnostic(id, builtin::SYNTAX));

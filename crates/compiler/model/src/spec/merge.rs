@@ -133,6 +133,7 @@ fn merge_entry(name: &str, base_entry: RawEntry, overlay: RawEntry, secrets: &mu
         (_, replacement) => {
             secrets.extend(literal_secrets(name, &base_value));
             overridden_spans.push(base_key_span);
+            overridden_spans.extend(overlay.overridden_spans);
             let value = RawNode { value: replacement, span: overlay.value.span };
             RawEntry { key_span: overlay.key_span, value, overridden_spans }
         }

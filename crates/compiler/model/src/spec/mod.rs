@@ -1,9 +1,10 @@
-//! The spec language: layers are parsed and merged into an untyped tree, then decoded into records in which every value
-//! has a span. Resolving names and validating server settings is left to [`lower()`](crate::lower()).
+//! The spec language: layers are parsed and merged into an untyped tree, its short forms are written out, and it is decoded
+//! into records in which every value has a span. Resolving names and validating server settings is left to [`lower()`](crate::lower()).
 
 mod command_line;
 mod declare;
 pub(crate) mod decode;
+mod expand;
 mod facts;
 mod host_entry;
 mod host_paths;
@@ -30,11 +31,13 @@ pub mod shape;
 mod sizes;
 mod templates;
 mod unknown_key;
+pub mod variables;
 
 use cachewright_diagnostic::{Diagnostics, SourceId, Sources};
 
 pub use self::command_line::command_line;
 pub(crate) use self::decode::{Decode, Decoder};
+pub use self::expand::{Shorthands, is_inventory};
 pub(crate) use self::facts::read_facts;
 pub(crate) use self::host_entry::{HostEntry, LOCALHOST};
 pub(crate) use self::host_paths::{DataDir, HostPath};
@@ -45,7 +48,9 @@ pub use self::memory_files::MemoryFiles;
 pub use self::merge::UNSET;
 pub use self::name_map::NameMap;
 pub(crate) use self::names::{Account, Name};
-pub use self::names::{NAME_PATTERN, is_env_var, is_name, is_plain_path, sanitize_name};
+pub use self::names::{
+    NAME_OR_RANGE_PATTERN, NAME_PATTERN, is_env_var, is_name, is_plain_path, sanitize_name,
+};
 pub use self::platform::{Advice, Capabilities};
 pub use self::property::Property;
 use self::raw::{RawNode, RawValue};
@@ -71,9 +76,10 @@ pub use self::templates::{TemplateDir, TemplateFile};
 pub use self::unknown_key::TO_DO;
 pub(crate) use self::unknown_key::intended_key;
 
-/// Decodes merged layers. Returns `None` if the main file is unreadable or a layer has a syntax error.
+/// Decodes merged layers. Returns `None` if the main file is unreadable, a layer has a syntax error, or the spec
+/// is too large.
 pub fn decode(layers: &Layers, diagnostics: &mut Diagnostics) -> Option<Spec> {
-    if layers.has_syntax_error {
+    if layers.has_syntax_error || layers.is_too_large {
         return None;
     }
     let node = RawNode {

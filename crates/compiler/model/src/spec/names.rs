@@ -45,6 +45,10 @@ name_validator! {
 /// The pattern and length of a `Name` in one expression, for the JSON Schema.
 pub const NAME_PATTERN: &str = "^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$";
 
+/// The same for the keys of `hosts` and `nodes`, which can have a range.
+pub const NAME_OR_RANGE_PATTERN: &str =
+    r"^([A-Za-z0-9][A-Za-z0-9_.-]{0,127}|([A-Za-z0-9][A-Za-z0-9_.-]*)?\[[0-9]+-[0-9]+\][A-Za-z0-9_.-]*)$";
+
 /// Turns any string into a name that a spec accepts.
 pub fn sanitize_name(name: &str) -> String {
     // Short enough to take a suffix.
@@ -68,7 +72,11 @@ impl Name {
         if is_name(text) {
             return Some(Name(text.to_owned()));
         }
-        let help = "use up to 128 letters, digits, `-`, `_` and `.`, and begin with a letter or digit";
+        let help = if text.contains('[') {
+            "only `hosts` and `nodes` can have a range, which is two numbers: `mc[1001-1018]`"
+        } else {
+            "use up to 128 letters, digits, `-`, `_` and `.`, and begin with a letter or digit"
+        };
         report_invalid(span, format!("`{}` cannot be a name", text.escape_debug()), help, decoder)
     }
 }

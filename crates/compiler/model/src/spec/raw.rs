@@ -13,6 +13,42 @@ pub struct RawNode {
     pub span: Span,
 }
 
+impl RawNode {
+    /// Calls `visit` for this value, and for every value in it.
+    pub(crate) fn walk(&self, visit: &mut impl FnMut(&RawNode)) {
+        visit(self);
+        match &self.value {
+            RawValue::List(items) => items.iter().for_each(|item| item.walk(visit)),
+            RawValue::Table(table) => table.entries.values().for_each(|entry| entry.value.walk(visit)),
+            _ => {}
+        }
+    }
+
+    /// Whether `test` holds for a string in it, at any depth.
+    pub(crate) fn has_text(&self, test: impl Fn(&str) -> bool) -> bool {
+        let mut found = false;
+        self.walk(&mut |node| found |= node.value.as_text().is_some_and(&test));
+        found
+    }
+
+    /// Calls `change` for every string in it, at any depth.
+    pub(crate) fn change_texts(&mut self, change: &mut impl FnMut(&mut String)) {
+        match &mut self.value {
+            RawValue::Text(text) => change(text),
+            RawValue::List(items) => items.iter_mut().for_each(|item| item.change_texts(change)),
+            RawValue::Table(table) => {
+                table.entries.values_mut().for_each(|entry| entry.value.change_texts(change));
+            }
+            _ => {}
+        }
+    }
+
+    /// The items of a list. Empty for any other value.
+    pub(super) fn items(&self) -> &[RawNode] {
+        if let RawValue::List(items) = &self.value { items } else { &[] }
+    }
+}
+
 /// A value of TOML or JSON.
 #[derive(Clone, PartialEq)]
 pub enum RawValue {
@@ -41,11 +77,15 @@ impl fmt::Debug for RawValue {
 }
 
 impl RawValue {
-    pub(crate) fn as_table(&self) -> Option<&RawTable> {
+    pub fn as_text(&self) -> Option<&str> {
+        if let RawValue::Text(text) = self { Some(text) } else { None }
+    }
+
+    pub fn as_table(&self) -> Option<&RawTable> {
         if let RawValue::Table(table) = self { Some(table) } else { None }
     }
 
-    fn as_table_mut(&mut self) -> Option<&mut RawTable> {
+    pub(super) fn as_table_mut(&mut self) -> Option<&mut RawTable> {
         if let RawValue::Table(table) = self { Some(table) } else { None }
     }
 
@@ -79,7 +119,7 @@ impl RawTable {
     }
 
     /// The table under `key`. `None` if the key is missing, or is not a table.
-    pub(crate) fn table(&self, key: &str) -> Option<&RawTable> {
+    pub fn table(&self, key: &str) -> Option<&RawTable> {
         self.get(key)?.value.as_table()
     }
 
@@ -114,6 +154,22 @@ pub struct RawEntry {
 impl RawEntry {
     pub(super) fn is_table(&self) -> bool {
         matches!(self.value.value, RawValue::Table(_))
+    }
+
+    /// Where it is written, and where each key and value in it is.
+    pub(super) fn spans(&self) -> Vec<Span> {
+        let mut spans = vec![self.key_span];
+        self.value.walk(&mut |node| {
+            spans.push(node.span);
+            if let RawValue::Table(table) = &node.value {
+                for entry in table.entries.values() {
+                    spans.push(entry.key_span);
+                    spans.extend(&entry.overridden_spans);
+                }
+            }
+        });
+        spans.extend(&self.overridden_spans);
+        spans
     }
 }
 

@@ -465,7 +465,9 @@ impl KeyIndex {
                 let secret = choices.iter().filter(|choice| self.add_shape(choice)).count();
                 secret > 0
             }
-            Shape::Scalar(_)
+            // The keys of a profile are collected with those of a deployment.
+            Shape::Profile(_)
+            | Shape::Scalar(_)
             | Shape::Keywords(_)
             | Shape::Lints(_)
             | Shape::Config

@@ -23,6 +23,8 @@ pub enum Shape {
     ExactlyOneKey(&'static Record),
     /// A table with the keys of a record and Sentinel's settings for one monitored primary.
     WithSentinelSettings(&'static Record),
+    /// A table with any of the keys of a deployment. Each is documented there.
+    Profile(&'static Record),
     List(Box<Shape>),
     /// A table whose keys are names that the user chose.
     NameMap(Box<Shape>),

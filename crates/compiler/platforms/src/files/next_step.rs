@@ -8,7 +8,7 @@ use cachewright_model::spec::{SecretRef, command_line};
 use cachewright_model::users::DEFAULT_USER;
 use cachewright_model::{AnyNode, Deployment, NodeKind, Setting};
 use cachewright_render::{Artifact, NodeLayout, scripts, text_setting};
-use cachewright_servers::names::{DIR, REQUIREPASS};
+use cachewright_servers::names::{DIR, REQUIREPASS, TLS_CA_CERT_FILE, TLS_CERT_FILE, TLS_KEY_FILE};
 use cachewright_servers::text::shell::printable_word;
 
 use crate::backend::{RenderedDir, nodes};
@@ -104,11 +104,14 @@ fn bootstrap_command(output: &RenderedDir<'_>, deployment: &Deployment) -> Strin
             command.extend([" --user ", &printable_word(&admin.name)]);
         }
     }
-    if let Some(tls) = deployment.spec.tls.as_ref().filter(|tls| !tls.has_plain_port()) {
-        for (option, path) in
-            [("--cacert", &tls.ca_cert_file), ("--cert", &tls.cert_file), ("--key", &tls.key_file)]
+    if deployment.spec.tls.as_ref().is_some_and(|tls| !tls.has_plain_port())
+        && let Some(node) = deployment.nodes.first()
+    {
+        for (option, name) in
+            [("--cacert", TLS_CA_CERT_FILE), ("--cert", TLS_CERT_FILE), ("--key", TLS_KEY_FILE)]
         {
-            command.extend(path.as_ref().map(|path| format!(" {option} {}", printable_word(path))));
+            let path = node.config.setting(name).and_then(Setting::text);
+            command.extend(path.map(|path| format!(" {option} {}", printable_word(path))));
         }
     }
     match password {

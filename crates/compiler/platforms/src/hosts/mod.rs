@@ -57,12 +57,12 @@ impl Backend for Hosts {
             backup_timer::add(renderer, deployment);
         }
         let sysctl = sysctl::SysctlFiles::new(renderer.model);
-        for node in &nodes(deployments) {
+        renderer.add_each(&nodes(deployments), |renderer, node| {
             match node.directives() {
                 Some(config) => unit::add(renderer, node, config),
                 None => memcached::add(renderer, node.deployment, node.node),
             }
             sysctl.add(renderer, &node.group_dir(), node.id(), node.host());
-        }
+        });
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use cachewright_diagnostic::{Diagnostic, Spanned};
+use cachewright_diagnostic::{Diagnostic, Span, Spanned};
 use cachewright_model::spec::SecretRef;
 use cachewright_model::{AnyNode, Deployment, Model};
 use cachewright_render::{required_files, secrets};
@@ -278,12 +278,24 @@ fn memcached_nodes(node: &AnyNode<'_>) -> Option<Diagnostic> {
     if !node.deployment.is_memcached() {
         return None;
     }
-    let entry = node.deployment.spec.nodes.entries().next()?;
+    let span = match node.deployment.spec.nodes.entries().next() {
+        Some(entry) => entry.name.span,
+        None => differing_option(node.deployment)?,
+    };
     Some(unsupported(
-        entry.name.span,
+        span,
         "on Kubernetes, one memcached node cannot have its own options: all pods of a StatefulSet share them",
         "declare another deployment for this server",
     ))
+}
+
+/// Where an option is written whose variable has another value on the last node than on the first.
+fn differing_option(pool: &Deployment) -> Option<Span> {
+    let last = &pool.nodes.last()?.config;
+    let mut options = pool.nodes.first()?.config.list();
+    options
+        .find(|option| last.setting(&option.name).is_some_and(|other| other.value != option.value))?
+        .place()
 }
 
 fn ports(deployment: &Deployment) -> Option<Diagnostic> {

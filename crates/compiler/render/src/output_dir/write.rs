@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::path::Path;
+use std::sync::LazyLock;
 
 use cachewright_model::Model;
 use cap_std::fs::{
@@ -104,12 +105,14 @@ fn update<'a>(
 /// it is if it has secrets, or files that are not ours. So does the output directory itself, which is the user's.
 fn open_dirs(dir: &OutputDir, files: &[Artifact]) {
     let mut dirs: BTreeSet<&str> = files.iter().flat_map(|file| parents(&file.path)).collect();
-    let ours: BTreeSet<&str> = files.iter().map(|file| file.path.as_str()).chain(dirs.clone()).collect();
+    let ours: LazyLock<BTreeSet<&str>, _> = LazyLock::new(|| {
+        files.iter().flat_map(|file| parents(&file.path).chain([file.path.as_str()])).collect()
+    });
     for file in files.iter().filter(|file| file.mode == PRIVATE_MODE) {
         dirs.remove(parent(&file.path));
     }
-    for path in dirs {
-        let Ok(metadata) = dir.handle.symlink_metadata(path) else { continue };
+    dirs.into_par_iter().for_each(|path| {
+        let Ok(metadata) = dir.handle.symlink_metadata(path) else { return };
         let mode = metadata.permissions().mode();
         let is_ours =
             || dir.list(path).is_ok_and(|entries| entries.iter().all(|entry| ours.contains(entry.as_str())));
@@ -117,7 +120,7 @@ fn open_dirs(dir: &OutputDir, files: &[Artifact]) {
             // This fails for the directory of another user, who has chosen its mode.
             let _ = dir.handle.set_permissions(path, Permissions::from_mode(mode | DIR_MODE));
         }
-    }
+    });
 }
 
 /// Whether a server may have saved a failover in the old file. With the first roles again, the next restart would make the

@@ -1,12 +1,21 @@
 //! For a terminal: the findings and differences of each deployment, then the steps and the totals.
 
+use std::collections::BTreeMap;
+
 use anstyle::Style;
 use cachewright_change::report::human::{Block, Row, node_names, write_blocks, write_warning};
 use cachewright_diagnostic::escape::escape_controls_inline;
+use cachewright_diagnostic::first_of;
 use cachewright_diagnostic::output::HumanOptions;
 use cachewright_diagnostic::output::terminal::{BOLD, GREEN, RED, TerminalText};
+use cachewright_model::AnyNode;
 
-use super::{ChangeGroup, DiffReport, EnvironmentReport, describe_access, sections, with_worst_risk};
+use super::{DeploymentSection, DiffReport, EnvironmentReport, describe_access, sections, with_worst_risk};
+use crate::NewServers;
+
+/// So many deployments with the same changes share a paragraph. Fewer are easier to read with the names of their nodes.
+const MIN_SHARED: usize = 3;
+const MAX_LISTED_DEPLOYMENTS: usize = 30;
 
 pub(super) fn render(report: &DiffReport<'_>, options: HumanOptions) -> String {
     let mut page = details(report, "", options);
@@ -36,15 +45,44 @@ pub(super) fn render_all(environments: &[EnvironmentReport<'_>], options: HumanO
 /// Everything but the totals. `prefix` goes before each heading.
 fn details(report: &DiffReport<'_>, prefix: &str, options: HumanOptions) -> TerminalText {
     let mut page = TerminalText::new(options);
-    for (name, section) in sections(report) {
-        page.paragraph("", &format!("{prefix}{name}"), BOLD);
-        for finding in &section.messages {
-            let text = format!("{}[{}]: {}", finding.label(), finding.message.rule.name, finding.text());
-            write_warning(&mut page, "    ", &text);
+    let sections = sections(report);
+    let mut new_servers: BTreeMap<&str, Vec<&NewServers>> = BTreeMap::new();
+    for servers in &report.diff.new_servers {
+        new_servers.entry(&servers.deployment).or_default().push(servers);
+    }
+    // The deployments in which all nodes change alike, by the text of that change.
+    let mut alike: BTreeMap<String, Vec<&String>> = BTreeMap::new();
+    for (name, section) in &sections {
+        if report.is_spec && changes_as_a_whole(section) && !new_servers.contains_key(name.as_str()) {
+            alike.entry(body(section, options, |_| None)).or_default().push(name);
         }
-        let blocks: Vec<Block<'_>> = section.groups.iter().map(block).collect();
-        write_blocks(&mut page, &blocks);
-        for servers in report.diff.new_servers.iter().filter(|servers| servers.deployment == name) {
+    }
+    alike.retain(|_, names| names.len() >= MIN_SHARED);
+    let shared: BTreeMap<&String, &Vec<&String>> =
+        alike.values().flat_map(|names| names.iter().map(move |name| (*name, names))).collect();
+
+    for (name, section) in &sections {
+        match shared.get(name) {
+            Some(names) if names[0] != name => continue,
+            Some(names) => {
+                let listed =
+                    first_of(&names.iter().copied().cloned().collect::<Vec<_>>(), MAX_LISTED_DEPLOYMENTS);
+                page.paragraph("", &format!("{prefix}{listed}"), BOLD);
+                let nodes: usize = names
+                    .iter()
+                    .filter_map(|name| sections[*name].groups.last())
+                    .map(|group| group.nodes.len())
+                    .sum();
+                page.text += &body(section, options, |_| {
+                    Some(format!("all {nodes} nodes of {} deployments", names.len()))
+                });
+            }
+            None => {
+                page.paragraph("", &format!("{prefix}{name}"), BOLD);
+                page.text += &body(section, options, |nodes| Some(node_names(nodes)));
+            }
+        }
+        for servers in new_servers.get(name.as_str()).into_iter().flatten() {
             page.paragraph("    new: ", &escape_controls_inline(&describe_access(servers)), Style::new());
         }
         page.blank_line();
@@ -60,7 +98,28 @@ fn details(report: &DiffReport<'_>, prefix: &str, options: HumanOptions) -> Term
     page
 }
 
-fn block<'a>(group: &ChangeGroup<'a>) -> Block<'a> {
-    let nodes = if group.nodes.is_empty() { None } else { Some(node_names(&group.nodes)) };
-    Block { nodes, rows: group.changes.iter().copied().map(Row::new).collect() }
+/// Whether each change of a deployment is one of all its nodes.
+fn changes_as_a_whole(section: &DeploymentSection<'_>) -> bool {
+    let is_all = |nodes: &[AnyNode<'_>]| nodes.iter().all(|node| node.deployment.nodes.len() == nodes.len());
+    section.groups.iter().all(|group| is_all(&group.nodes))
+}
+
+/// The findings and differences of a deployment. `label` names the nodes that have some of them.
+fn body(
+    section: &DeploymentSection<'_>,
+    options: HumanOptions,
+    label: impl Fn(&[AnyNode<'_>]) -> Option<String>,
+) -> String {
+    let mut page = TerminalText::new(options);
+    for finding in &section.messages {
+        let text = format!("{}[{}]: {}", finding.label(), finding.message.rule.name, finding.text());
+        write_warning(&mut page, "    ", &text);
+    }
+    let mut blocks = Vec::new();
+    for group in &section.groups {
+        let nodes = if group.nodes.is_empty() { None } else { label(&group.nodes) };
+        blocks.push(Block { nodes, rows: group.changes.iter().copied().map(Row::new).collect() });
+    }
+    write_blocks(&mut page, &blocks);
+    page.text
 }

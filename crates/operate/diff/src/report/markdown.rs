@@ -10,14 +10,12 @@ use cachewright_change::risks::Harm;
 use cachewright_change::{Action, Change, Risk, Subject};
 use cachewright_diagnostic::escape::markdown::{code, html_text, text};
 use cachewright_diagnostic::output::messages::Message;
-use cachewright_diagnostic::{Level, Tag};
+use cachewright_diagnostic::{Level, Tag, first_of};
 use cachewright_plan::report::describe;
 use cachewright_plan::{Operation, Step};
 
 use super::markdown_table::{Edits, Row, rows, rows_by_environments, table};
-use super::{
-    ChangeGroup, DiffReport, EnvironmentReport, describe_access, finding_messages, first_of, sections,
-};
+use super::{ChangeGroup, DiffReport, EnvironmentReport, describe_access, finding_messages, sections};
 use crate::repository::Obstacle;
 use crate::{FindingState, NewServers, NodeDiff};
 

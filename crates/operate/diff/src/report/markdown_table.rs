@@ -6,10 +6,11 @@ use std::fmt::Write as _;
 use cachewright_change::report::human::node_names;
 use cachewright_change::{Action, Change, ComparedValue, Risk, Subject, wording};
 use cachewright_diagnostic::escape::markdown::{code, text};
+use cachewright_diagnostic::first_of;
 
 use super::edit::Edit;
 use super::markdown::MAX_NAMES;
-use super::{ChangeGroup, DiffReport, EnvironmentReport, first_of, sections};
+use super::{ChangeGroup, DiffReport, EnvironmentReport, sections};
 use crate::existing::REPLICAS;
 use crate::keys;
 
@@ -169,13 +170,39 @@ pub(super) fn table(rows: &[(Row, Edits)]) -> String {
         (_, false) => "\n| server | change | cost |\n|---|---|---|\n",
     }
     .to_owned();
-    for (Row { server, change, cost }, edits) in rows {
+    for SharedRow { servers, change, cost, edits } in share_rows(rows) {
+        let mut server = first_of(&servers, MAX_NAMES);
+        if servers.len() > MAX_NAMES {
+            let _ = write!(server, " ({} in all)", servers.len());
+        }
         let place = |(file, line): &Edit| Some(code(&format!("{file}:{}", (*line)?)));
         let places: Vec<String> = edits.iter().filter_map(place).collect();
         let edit = if has_edits { format!(" {} |", first_of(&places, 1)) } else { String::new() };
         let _ = writeln!(out, "| {server} | {change} | {cost} |{edit}");
     }
     out
+}
+
+/// One change with one cost, for all servers that have it.
+struct SharedRow<'r> {
+    servers: Vec<String>,
+    change: &'r str,
+    cost: &'r str,
+    edits: &'r Edits,
+}
+
+/// Joins the rows that differ only in their server, at the place of the first.
+fn share_rows(rows: &[(Row, Edits)]) -> Vec<SharedRow<'_>> {
+    let mut shared: Vec<SharedRow<'_>> = Vec::new();
+    let mut indexes = BTreeMap::new();
+    for (Row { server, change, cost }, edits) in rows {
+        let index = *indexes.entry((change, cost, edits)).or_insert_with(|| {
+            shared.push(SharedRow { servers: Vec::new(), change, cost, edits });
+            shared.len() - 1
+        });
+        shared[index].servers.push(server.clone());
+    }
+    shared
 }
 
 fn is_not_assessed(change: &Change) -> bool {

@@ -20,7 +20,7 @@ use cachewright_diagnostic::output::ci::{CiFormat, RepositoryPath};
 use cachewright_diagnostic::output::json::CheckReport;
 use cachewright_diagnostic::output::messages::Message;
 use cachewright_diagnostic::output::{HumanOptions, messages};
-use cachewright_diagnostic::{Owner, Sources, Span, pluralize};
+use cachewright_diagnostic::{Owner, Sources, Span, first_of, pluralize};
 use cachewright_model::{AnyNode, Model, sentinels_dir};
 use cachewright_plan::Step;
 
@@ -196,14 +196,6 @@ fn with_worst_risk(summary: String, report: Option<&DiffReport<'_>>) -> String {
     match report.and_then(|report| report.summary().worst_risk) {
         Some(risk) => format!("{summary}; worst risk: {risk}"),
         None => summary,
-    }
-}
-
-/// The first few of a list, and how many more there are.
-fn first_of(items: &[String], limit: usize) -> String {
-    match items.split_at_checked(limit) {
-        Some((first, rest)) if !rest.is_empty() => format!("{} and {} more", first.join(", "), rest.len()),
-        _ => items.join(", "),
     }
 }
 

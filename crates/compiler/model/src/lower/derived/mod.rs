@@ -26,6 +26,8 @@ use super::config::{ConfigContext, MergedConfig};
 use super::context::Lowering;
 use super::directive::{check_derived_available, newest_facts};
 use super::nodes::BareNode;
+use super::per_node;
+use crate::spec::variables::node_variable;
 use crate::spec::{AuthClients, DeploymentSpec, SecretRef, TlsSpec, TopologyKind};
 use crate::{
     BIND_SOURCE_ADDR_SINCE, ConfigValue, Derivation, Host, Login, Origin, Setting, SettingKey, Settings, Tls,
@@ -179,19 +181,22 @@ pub(super) fn tls_replication(tls: &Tls) -> DerivedSetting {
     setting_from_args(TLS_REPLICATION, ["yes"], Derivation::Tls, tls.span)
 }
 
-/// The certificates of a TLS table, for both servers and sentinels.
-pub(super) fn certificate_settings(spec: &TlsSpec) -> Vec<DerivedSetting> {
-    let mut settings = Vec::new();
+/// The paths of a TLS table, each with its setting.
+fn certificate_paths(spec: &TlsSpec) -> impl Iterator<Item = (&'static str, &Spanned<String>)> {
     let paths = [
         (TLS_CERT_FILE, &spec.cert_file),
         (TLS_KEY_FILE, &spec.key_file),
         (TLS_CA_CERT_FILE, &spec.ca_cert_file),
         (TLS_CA_CERT_DIR, &spec.ca_cert_dir),
     ];
-    for (name, path) in paths {
-        if let Some(path) = path {
-            settings.push(setting_from_args(name, [path.value.as_str()], Derivation::Tls, path.span));
-        }
+    paths.into_iter().filter_map(|(name, path)| Some((name, path.as_ref()?)))
+}
+
+/// The certificates of a TLS table, for both servers and sentinels. A path with a variable is left to each node.
+pub(super) fn certificate_settings(spec: &TlsSpec) -> Vec<DerivedSetting> {
+    let mut settings = Vec::new();
+    for (name, path) in certificate_paths(spec).filter(|(_, path)| node_variable(path).is_none()) {
+        settings.push(setting_from_args(name, [path.value.as_str()], Derivation::Tls, path.span));
     }
     if let Some(password) = &spec.key_file_password {
         settings.push(setting_from_secret(TLS_KEY_FILE_PASS, password, Derivation::Tls));
@@ -217,7 +222,7 @@ pub(super) struct NodeInputs<'a> {
     pub(super) data_dir: Option<Spanned<String>>,
 }
 
-/// `bind`, `dir` and the ports of a server or sentinel.
+/// `bind`, `dir`, the ports and the own certificate of a server or sentinel.
 pub(super) fn listen_and_dir_settings(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
     let NodeInputs { bare, host, tls, target, data_dir } = inputs;
     let mut settings = Vec::new();
@@ -250,6 +255,10 @@ pub(super) fn listen_and_dir_settings(inputs: &NodeInputs<'_>) -> Vec<DerivedSet
                 }
                 None => port_setting(TLS_PORT, node_port, bare.port_span),
             });
+            for (name, path) in certificate_paths(spec).filter(|(_, path)| node_variable(path).is_some()) {
+                let filled = per_node::variables(bare, host).fill(path);
+                settings.push(setting_from_args(name, [filled], Derivation::Tls, path.span));
+            }
         }
     }
     settings
@@ -282,22 +291,24 @@ pub(super) fn announced_address(host: &Host, kind: TopologyKind) -> Option<Deriv
     Some(setting_from_args(name, [host.address.value.as_str()], Derivation::HostAddress, host.address.span))
 }
 
+/// Whether the nodes of a cluster with TLS can give clients their names. All nodes must announce something, or none: so
+/// beside hosts with names, one without announces its IPv4 address.
+pub(super) fn can_announce_names<'h>(
+    target: &Target,
+    mut hosts: impl Iterator<Item = &'h Host> + Clone,
+) -> bool {
+    let has_names = hosts.clone().any(|host| host.ip().is_none());
+    // Servers refuse these characters in an announced name.
+    target.has_directive(CLUSTER_ANNOUNCE_HOSTNAME)
+        && has_names
+        && !hosts.any(|host| host.address.contains(['_', ':']))
+}
+
 /// Makes a node of a cluster with TLS give clients its name, unless the spec has its own values. Clients verify the
 /// certificate against what they are given, and few certificates have IP addresses.
-///
-/// All nodes must announce something, or none: so beside hosts with names, one without announces its IPv4 address.
-pub(super) fn announced_name<'h>(
-    inputs: &NodeInputs<'_>,
-    mut cluster_hosts: impl Iterator<Item = &'h Host> + Clone,
-) -> Vec<DerivedSetting> {
-    let NodeInputs { host, tls, target, .. } = inputs;
+pub(super) fn announced_name(inputs: &NodeInputs<'_>) -> Vec<DerivedSetting> {
+    let NodeInputs { host, tls, .. } = inputs;
     let Some((tls, _)) = tls else { return Vec::new() };
-    let is_supported = target.has_directive(CLUSTER_ANNOUNCE_HOSTNAME);
-    let has_names = cluster_hosts.clone().any(|host| host.ip().is_none());
-    // Servers refuse these characters in an announced name.
-    if !is_supported || !has_names || cluster_hosts.any(|host| host.address.contains(['_', ':'])) {
-        return Vec::new();
-    }
     let name = &host.address;
     vec![
         setting_from_args(CLUSTER_ANNOUNCE_HOSTNAME, [name.value.as_str()], Derivation::NodeName, name.span),

@@ -13,7 +13,7 @@ use super::logins::observer;
 use super::nodes::{BareNode, bare_nodes, report_no_hosts, report_undefined_nodes};
 use super::service::service;
 use super::target::target;
-use super::{derived, memcached_option, set};
+use super::{derived, memcached_option, per_node, set};
 use crate::spec::MemcachedSpec;
 use crate::{
     Deployment, Derivation, Doubt, Doubts, Host, Node, NodeKind, ServerConfig, ServerSet, Setting, Settings,
@@ -85,8 +85,10 @@ fn deployment(
                 lowering.diagnostics.push(no_data_dir(dir.span, context));
             }
         }
+        let host = &lowering.hosts[bare.host.0];
+        per_node::fill(&mut explicit, bare, host, context, lowering.diagnostics);
         let mut merged = explicit.clone();
-        for setting in derived_options(bare, &lowering.hosts[bare.host.0], context) {
+        for setting in derived_options(bare, host, context) {
             derived::add_setting(&mut merged, &[&explicit], setting.into(), context, lowering.diagnostics);
         }
         memcached_option::report_conflicts(&merged, context, lowering.diagnostics);

@@ -26,7 +26,7 @@ use super::logins::{login, observer};
 use super::nodes::{BareNode, bare_nodes, declared_data_dir, report_no_hosts, report_undefined_nodes};
 use super::service::service;
 use super::target::target;
-use super::{derived, sentinel_setting, set};
+use super::{derived, per_node, sentinel_setting, set};
 use crate::lower::users::sentinel_users;
 use crate::peers::is_host;
 use crate::spec::{ConfigTable, SentinelsSpec};
@@ -407,8 +407,8 @@ fn lower_sentinel(
     let sentinel_context =
         ConfigContext { scope: ConfigScope::Sentinel(name, SentinelScope::Global), ..context };
     let node_spec = spec.nodes.get(&bare.id.0);
-    let mut overrides = MergedConfig::default();
-    let mut global_overrides = MergedConfig::default();
+    let mut overrides = explicit.for_node();
+    let mut global_overrides = global.for_node();
     if let Some(config) = node_spec.and_then(|node| node.config.as_ref()) {
         let (sentinel_config, server_config) = split_config(&config.value, context);
         merge_config(
@@ -428,14 +428,17 @@ fn lower_sentinel(
             lowering.diagnostics,
         );
     }
+    let host = &lowering.hosts[bare.host.0];
+    per_node::fill(&mut overrides, bare, host, context, lowering.diagnostics);
+    per_node::fill(&mut global_overrides, bare, host, sentinel_context, lowering.diagnostics);
     invalid.extend(overrides.invalid_settings.iter().cloned());
     invalid.append(&mut global_overrides.invalid_settings);
 
-    let host = &lowering.hosts[bare.host.0];
     derive_announce_ip(host, &mut global_overrides.settings, &global.settings, invalid, sentinel_context);
     let platform = spec.platform.map_or_default(|platform| platform.value);
     let is_plain = platform.has_plain_files();
-    let mut data_dir = declared_data_dir(bare, host, platform, &spec.nodes, spec.data_dir.as_ref());
+    let mut data_dir =
+        declared_data_dir(bare, host, platform, &spec.nodes, spec.data_dir.as_ref(), lowering.diagnostics);
     if data_dir.is_none() && !is_plain {
         let engine = context.target.engine;
         data_dir =

@@ -6,7 +6,9 @@
 
 mod rewrite;
 
-use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Tag};
+use std::collections::HashMap;
+
+use cachewright_diagnostic::{Diagnostic, Diagnostics, Sources, Span, Tag};
 use cachewright_servers::names::{
     AUTH_PASS, AUTH_USER, CLUSTER_ENABLED, DIR, LOADMODULE, MASTERAUTH, MASTERUSER, MONITOR, PORT,
     PRIMARYAUTH, PRIMARYUSER, REPLICAOF, REQUIREPASS, SLAVEOF, TLS_AUTH_CLIENTS, TLS_CA_CERT_DIR,
@@ -32,7 +34,13 @@ const TLS_KEYS: [(&str, &str); 8] = [
 
 /// Adds help and fixes to the errors at derived settings. `spec` has its defaults and platforms filled in.
 pub(super) fn advise(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics) {
-    if !diagnostics.iter().any(|diagnostic| diagnostic.rule.has_tag(Tag::WrongTable)) {
+    let mut by_key: HashMap<Span, Vec<&mut Diagnostic>> = HashMap::new();
+    for diagnostic in diagnostics.iter_mut().filter(|diagnostic| diagnostic.rule.has_tag(Tag::WrongTable)) {
+        if let Some(span) = diagnostic.span() {
+            by_key.entry(span).or_default().push(diagnostic);
+        }
+    }
+    if by_key.is_empty() {
         return;
     }
     let mut records = Vec::new();
@@ -44,23 +52,14 @@ pub(super) fn advise(spec: &Spec, layers: &Layers, diagnostics: &mut Diagnostics
         .extend(spec.memcached.iter().map(|(name, record)| ("memcached", name, record.value.clone().into())));
 
     for (section, name, record) in &records {
-        let Some(table) = Table::find(&layers.root, section, name) else { continue };
+        let Some(table) = Table::find(layers, section, name) else { continue };
         for (place, settings) in places(table.raw, record, &layers.root) {
-            let written = Written {
-                spec,
-                root: &layers.root,
-                sources: &layers.sources,
-                table,
-                record,
-                place,
-                settings,
-            };
-            diagnostics.retain_mut(|diagnostic| {
-                if diagnostic.rule.has_tag(Tag::WrongTable) {
-                    written.advise(diagnostic);
+            let written = Written { spec, layers, sources: &layers.sources, table, record, place, settings };
+            for (name, entry) in &settings.entries {
+                for diagnostic in by_key.get_mut(&entry.key_span).into_iter().flatten() {
+                    written.advise(name, entry, diagnostic);
                 }
-                true
-            });
+            }
         }
     }
 }
@@ -115,7 +114,7 @@ enum Advice<'a> {
 /// One table of settings, and the deployment that it belongs to.
 struct Written<'a> {
     spec: &'a Spec,
-    root: &'a RawTable,
+    layers: &'a Layers,
     sources: &'a Sources,
     table: Table<'a>,
     record: &'a DeploymentSpec,
@@ -124,11 +123,7 @@ struct Written<'a> {
 }
 
 impl<'a> Written<'a> {
-    fn advise(&self, diagnostic: &mut Diagnostic) {
-        let mut entries = self.settings.entries.iter();
-        let Some((name, entry)) = entries.find(|(_, entry)| diagnostic.span() == Some(entry.key_span)) else {
-            return;
-        };
+    fn advise(&self, name: &str, entry: &'a RawEntry, diagnostic: &mut Diagnostic) {
         let name = name.to_ascii_lowercase();
         let is_derived = diagnostic.rule.has_tag(Tag::Derived);
         let advice = match (name.as_str(), self.place) {
@@ -307,7 +302,7 @@ impl<'a> Written<'a> {
             if servers.filter(|(_, record)| set_of(record) == Some(set)).count() > 1 {
                 return Some(Advice::Override);
             }
-            table = Table::find(self.root, "sentinels", set)?;
+            table = Table::find(self.layers, "sentinels", set)?;
         }
         let mut rewrite = Rewrite::new(table, self.sources);
         rewrite.move_value(name, entry, vec!["auth", if name == AUTH_USER { "user" } else { "password" }])?;

@@ -8,6 +8,7 @@ use cachewright_diagnostic::{
 
 use crate::spec::raw::{RawEntry, RawTable, RawValue};
 use crate::spec::secrets::may_hold_secret;
+use crate::spec::{Layers, Shorthands};
 
 /// If the spec contradicts itself on one of these, the wrong choice could open the server. So `--fix` does not choose.
 const TLS_SWITCHES: [&str; 4] = ["tls.auth-clients", "tls.cluster-bus", "tls.plain-port", "tls.replication"];
@@ -19,12 +20,14 @@ pub(super) struct Table<'a> {
     name: &'a str,
     name_span: Span,
     pub raw: &'a RawTable,
+    shorthands: &'a Shorthands,
 }
 
 impl<'a> Table<'a> {
-    pub(super) fn find(root: &'a RawTable, section: &'a str, name: &'a str) -> Option<Self> {
-        let entry = root.table(section)?.entries.get(name)?;
-        Some(Table { section, name, name_span: entry.key_span, raw: entry.value.value.as_table()? })
+    pub(super) fn find(layers: &'a Layers, section: &'a str, name: &'a str) -> Option<Self> {
+        let entry = layers.root.table(section)?.entries.get(name)?;
+        let raw = entry.value.value.as_table()?;
+        Some(Table { section, name, name_span: entry.key_span, raw, shorthands: &layers.shorthands })
     }
 
     fn header(&self) -> String {
@@ -132,6 +135,8 @@ impl<'a> Rewrite<'a> {
     fn write(&self, table: &RawTable, path: &[&str], value: &str, file: SourceId) -> Option<Edit> {
         let stays_in_file = |entry: &RawEntry| {
             entry.key_span.source == file
+                // Other deployments use a profile too.
+                && self.table.shorthands.profile_at(entry.key_span).is_none()
                 && self.removed.iter().all(|(_, removed)| removed.key_span != entry.key_span)
         };
         let (key, rest) = path.split_first()?;

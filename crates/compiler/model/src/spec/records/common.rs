@@ -1,9 +1,10 @@
-//! Records that several kinds of deployments share: hosts, profiles, `config` tables, TLS, builds, lints.
+//! Records that several kinds of deployments share: hosts, `config` tables, TLS, builds, lints.
 
 use cachewright_diagnostic::{Span, Spanned};
 
 use crate::spec::decode::{Decode, Decoder, choice, record, report_wrong_type};
 use crate::spec::host_paths::DataDir;
+use crate::spec::names::Name;
 use crate::spec::raw::{RawNode, RawValue, Unset};
 use crate::spec::scalars::{ByteSize, Date, SecretRef};
 use crate::spec::shape::{DescribeSyntax, Shape};
@@ -12,8 +13,10 @@ record! {
     /// A machine that servers run on.
     "a host"
     pub struct HostSpec {
-        /// The IP address or host name that other nodes and clients use.
+        /// The IP address or host name that other nodes and clients use. `${host}` stands for the host's name.
         address: required String,
+        /// The groups that it is in. `hosts` and `replicas` can name a group in place of its hosts.
+        groups: optional Vec<Spanned<Name>>,
         /// Its failure domain, such as an availability zone.
         zone: optional String,
         /// Its memory: a number of bytes, or a string such as `"32gb"`.
@@ -88,15 +91,6 @@ fn flatten(
             }
         };
         settings.push((Spanned::new(name, entry.key_span), Spanned::new(value, entry.value.span)));
-    }
-}
-
-record! {
-    /// Named settings that deployments can share.
-    "a profile"
-    pub struct ProfileSpec {
-        /// The settings, as in the server's configuration file.
-        config: optional ConfigTable,
     }
 }
 

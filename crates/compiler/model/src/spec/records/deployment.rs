@@ -32,15 +32,15 @@ record! {
         platform: optional Platform,
         /// The port of its nodes (6379 if absent); further nodes on the same host count up from it.
         port: optional Port,
-        /// The hosts of a standalone or cluster deployment: addresses or names under `hosts`, each with an optional
-        /// `:PORT`. A host can be listed several times.
+        /// The hosts of a standalone or cluster deployment: addresses, names under `hosts`, ranges or groups, each with
+        /// an optional `:PORT`. A host can be listed several times.
         hosts: optional Vec<Spanned<String>>,
         /// The number of standalone servers, on platforms without hosts (as many as `hosts` lists if absent, or 1).
         #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]
         count: optional i64,
         /// The host of the first primary in a replicated or sentinel deployment. Later, failovers decide.
         initial_primary: optional String,
-        /// The replicas' hosts. In a cluster and on platforms without hosts, the number of replicas of each primary (0
+        /// The replicas' hosts, as in `hosts`. In a cluster and on platforms without hosts, the number of replicas of each primary (0
         /// if absent).
         replicas: optional Replicas,
         /// The number of shards of a cluster.
@@ -90,7 +90,7 @@ record! {
         config: optional ConfigTable,
     }
     maps {
-        /// Settings of single nodes, by node name.
+        /// Settings of single nodes, by node name or by a range of names.
         nodes: NodeSpec,
         /// ACL users, by name. If any are declared, the default user is off unless it is declared too.
         users: UserSpec,

@@ -19,7 +19,8 @@ record! {
         version: required VersionRange,
         /// Where it runs (the spec's `platform` if absent).
         platform: optional Platform,
-        /// Its hosts: addresses or names under `hosts`, each with an optional `:PORT`. A host can be listed several times.
+        /// Its hosts: addresses, names under `hosts`, ranges or groups, each with an optional `:PORT`.
+        /// A host can be listed several times.
         hosts: optional Vec<Spanned<String>>,
         /// The number of servers, on platforms without hosts (as many as `hosts` lists if absent, or 1).
         #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]
@@ -46,7 +47,7 @@ record! {
         config: optional ConfigTable,
     }
     maps {
-        /// Options of single nodes, by node name.
+        /// Options of single nodes, by node name or by a range of names.
         nodes: NodeSpec,
         /// Lint levels for this deployment, by rule name. They override the spec's.
         lints: Lint,

@@ -12,6 +12,7 @@ mod keyspace;
 mod memcached;
 mod module;
 mod platform;
+mod profile;
 mod proxy;
 mod root;
 mod sentinels;
@@ -23,8 +24,8 @@ pub use self::backup::{BackupSpec, Repository};
 pub use self::baseline::{AcceptSpec, BaselineSpec};
 pub(crate) use self::common::{Allocator, AuthClients, ConfigEntry, ConfigTable, ObserverSpec};
 pub use self::common::{
-    BuildSpec, CredentialsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec, NodeSpec, ProfileSpec,
-    Purpose, ReplicationSpec, Survives, TlsSpec,
+    BuildSpec, CredentialsSpec, HostSpec, HugePages, Lint, LintLevel, LintSpec, NodeSpec, Purpose,
+    ReplicationSpec, Survives, TlsSpec,
 };
 pub use self::deployment::{DeploymentSpec, MonitorSpec, PinSpec, Replicas, TopologyKind, UserSpec};
 pub(crate) use self::deployment::{LibraryName, PinRole, ReplicaOfSpec};
@@ -36,6 +37,7 @@ pub use self::memcached::MemcachedSpec;
 pub use self::module::DeclaredModule;
 pub(crate) use self::platform::ContainerSpec;
 pub use self::platform::{ManagedSpec, Platform};
+pub use self::profile::ProfileSpec;
 pub use self::root::Spec;
 pub use self::sentinels::SentinelsSpec;
 pub(crate) use self::service::ServiceSpec;

@@ -3,12 +3,13 @@
 use cachewright_diagnostic::Spanned;
 
 use super::artifact::ArtifactSpec;
-use super::common::{HostSpec, Lint, ProfileSpec};
+use super::common::{HostSpec, Lint};
 use super::deployment::DeploymentSpec;
 use super::integrations::IntegrationsSpec;
 use super::keyspace::KeyspaceSpec;
 use super::memcached::MemcachedSpec;
 use super::platform::Platform;
+use super::profile::ProfileSpec;
 use super::sentinels::SentinelsSpec;
 use crate::spec::decode::record;
 use crate::spec::names::Name;
@@ -37,9 +38,9 @@ record! {
         integrations: optional IntegrationsSpec,
     }
     maps {
-        /// The machines, by name.
+        /// The machines, by name or by a range of names, such as `"mc[1001-1018]"`.
         hosts: HostSpec,
-        /// Settings that deployments can share, by name.
+        /// Keys that deployments can share, by name.
         profiles: ProfileSpec,
         /// Sets of sentinels, by name.
         sentinels: SentinelsSpec,

@@ -21,7 +21,8 @@ record! {
         version: required VersionRange,
         /// Where they run (the spec's `platform` if absent).
         platform: optional Platform,
-        /// Their hosts: addresses or names under `hosts`, each with an optional `:PORT`. A host can be listed several times.
+        /// Their hosts: addresses, names under `hosts`, ranges or groups, each with an optional `:PORT`.
+        /// A host can be listed several times.
         hosts: optional Vec<Spanned<String>>,
         /// Their number, on platforms without hosts (as many as `hosts` lists if absent, or 3).
         #[validate(range(min = 1, max = 1000, message = "1 to 1000 servers"))]
@@ -52,7 +53,7 @@ record! {
         config: optional ConfigTable,
     }
     maps {
-        /// Settings of single nodes, by node name.
+        /// Settings of single nodes, by node name or by a range of names.
         nodes: NodeSpec,
         /// Lint levels for this set, by rule name. They override the spec's.
         lints: Lint,
