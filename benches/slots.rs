@@ -106,7 +106,7 @@ fn compare(server: &'static Server, peer: Peer) {
 
     let mut ours = Vec::new();
     let mut theirs = Vec::new();
-    let mut peak = String::new();
+    let mut peak = 0.0;
     // A round by keys takes minutes.
     let rounds = if let Peer::Rebalance = peer { 1 } else { ROUNDS };
     for _ in 0..rounds {
@@ -123,7 +123,7 @@ fn compare(server: &'static Server, peer: Peer) {
     theirs.sort();
     let ratio = ours[rounds / 2].as_secs_f64() / theirs[rounds / 2].as_secs_f64();
     println!(
-        "RESULT {server}: {keys} keys: apply {ours:.1?} in {peak} MB, {peer:?} {theirs:.1?}, ratio {ratio:.2}"
+        "RESULT {server}: {keys} keys: apply {ours:.1?} in {peak:.1} MB, {peer:?} {theirs:.1?}, ratio {ratio:.2}"
     );
 }
 

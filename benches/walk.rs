@@ -103,7 +103,7 @@ fn compare(dir: &Path) {
     let [check, ripgrep] = times.map(|mut times| *times.select_nth_unstable(ROUNDS / 2).1);
     let peak = memory::peak_memory_mb(commands[0].stdout(Stdio::null()));
     println!(
-        "check {check:.0?}, rg {ripgrep:.0?}, ratio {:.1}, peak {peak} MB",
+        "check {check:.0?}, rg {ripgrep:.0?}, ratio {:.1}, peak {peak:.1} MB",
         check.div_duration_f64(ripgrep)
     );
 }

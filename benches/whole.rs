@@ -140,7 +140,7 @@ fn bench_fleet(dir: &Path, name: &str, fleet: Fleet, nodes: usize) {
     let write = median(times.render);
     let unchanged = median(times.render_unchanged);
     println!(
-        "{name:<8} {nodes:>6} {files:>6} {bytes:>9} {:>8} {:>8} {:>8} {:>6.2} {:>8} {:>8} {:>6.2} {:>8} {peak:>6} {peak_unchanged:>6}",
+        "{name:<8} {nodes:>6} {files:>6} {bytes:>9} {:>8} {:>8} {:>8} {:>6.2} {:>8} {:>8} {:>6.2} {:>8} {peak:>6.1} {peak_unchanged:>6.1}",
         ms(median(times.check)),
         ms(write_baseline),
         ms(write),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 /// The peak memory of a command in MB, as reported by the system.
-pub(crate) fn peak_memory_mb(command: &mut Command) -> String {
+pub(crate) fn peak_memory_mb(command: &mut Command) -> f64 {
     let mut child = command.spawn().unwrap();
     let status = PathBuf::from(format!("/proc/{}/status", child.id()));
     let mut peak_kb = 0u64;
@@ -18,5 +18,5 @@ pub(crate) fn peak_memory_mb(command: &mut Command) -> String {
         // Without a pause, this would take a processor away from the command.
         std::thread::sleep(std::time::Duration::from_millis(2));
     }
-    format!("{:.1}", f64::from(u32::try_from(peak_kb).unwrap()) / 1000.0)
+    f64::from(u32::try_from(peak_kb).unwrap()) / 1000.0
 }
