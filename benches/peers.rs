@@ -7,14 +7,16 @@
 // Benchmarks print, and panic on errors.
 #![allow(clippy::unwrap_used, clippy::print_stdout, missing_docs)]
 
-use std::io::{BufRead as _, BufReader};
+mod server;
+
 use std::ops::Range;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{env, fs};
 
 use serde_json::json;
+use server::Server;
 
 const ROUNDS: usize = 15;
 const SETTINGS: &str = include_str!("fleet/settings.toml");
@@ -104,25 +106,6 @@ fn drift(dir: &Path) {
         || timed(|| run(cachewright(dir).args(["drift", "local.toml"]))),
         || timed(ask_all),
     );
-}
-
-/// A server that is ready. It is killed when this is dropped.
-struct Server(Child);
-
-impl Server {
-    fn start(dir: &Path, file: &str) -> Self {
-        let mut server = Server(quiet("redis-server", dir).arg(file).stdout(Stdio::piped()).spawn().unwrap());
-        let mut log = BufReader::new(server.0.stdout.as_mut().unwrap()).lines();
-        assert!(log.any(|line| line.unwrap().contains("Ready to accept connections")), "{file}");
-        server
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 fn compare(job: &str, peer: &str, ours: impl Fn() -> Duration, theirs: impl Fn() -> Duration) {

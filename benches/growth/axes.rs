@@ -21,7 +21,7 @@ const AUDIT: &str = "check old.toml --audit";
 const EXPLAIN: &str = "explain old.toml r version";
 const SPEC: &[&str] = &[CHECK, AUDIT, RENDER, DIFF, COMMENT, UPGRADE, GRAPH, EXPLAIN];
 
-const fn axis(
+pub(crate) const fn axis(
     name: &'static str,
     usual: usize,
     files: fn(usize) -> Files,
@@ -32,6 +32,12 @@ const fn axis(
 
 pub(crate) const AXES: &[Axis] = &[
     axis("deployments", 100, deployments, SPEC),
+    axis(
+        "deployments",
+        100,
+        deployments,
+        &["schema old.toml", "diff old.toml new.toml --format json", "check old.toml --format sarif"],
+    ),
     axis("nodes", 500, nodes, SPEC),
     axis("loopback-hosts", 1000, loopback_hosts, &[CHECK, RENDER]),
     axis("nodes-on-one-host", 100, nodes_on_one_host, &[CHECK, RENDER, DIFF]),
@@ -47,10 +53,13 @@ pub(crate) const AXES: &[Axis] = &[
     axis("profiles", 100, profiles, &[CHECK]),
     axis("inventory-hosts", 1000, inventory, &[CHECK, RENDER]),
     axis("environments", 30, environments, &["check ."]),
+    axis("helm-releases", 30, helm_releases, &["check ."]),
+    axis("other-files", 1000, other_files, &["check ."]),
     axis("acl-users", 40, acl_users, &["check redis.conf", "import redis.conf users.acl"]),
     axis("compose-services", 25, compose, &["check old.yaml", "diff old.yaml new.yaml", "import old.yaml"]),
     Axis { has_errors: true, ..axis("undefined-hosts", 200, undefined_hosts, &[CHECK]) },
     Axis { has_errors: true, ..axis("mistakes", 100, mistakes, &[CHECK, "check old.toml --fix"]) },
+    Axis { has_errors: true, ..axis("spellings", 4, spellings, &["check old.toml --fix"]) },
 ];
 
 const HEAD: &str = r#"
@@ -75,7 +84,7 @@ fn edited(body: &str) -> Files {
     vec![("old.toml".to_owned(), old), ("new.toml".to_owned(), new)]
 }
 
-fn repeat(count: usize, text: impl Fn(usize) -> String) -> String {
+pub(crate) fn repeat(count: usize, text: impl Fn(usize) -> String) -> String {
     (0..count).map(text).collect()
 }
 
@@ -255,6 +264,22 @@ fn compose(count: usize) -> Files {
     vec![("new.yaml".to_owned(), old.replace("1gb", "2gb")), ("old.yaml".to_owned(), old)]
 }
 
+fn helm_releases(count: usize) -> Files {
+    let release = |index| {
+        let chart = "chart: { spec: { chart: redis, version: 20.6.0, sourceRef: { kind: HelmRepository, name: bitnami } } }";
+        let text = format!(
+            "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{ name: r{index} }}\nspec:\n  {chart}\n  values: {{ architecture: standalone }}\n"
+        );
+        (format!("r{index}.yaml"), text)
+    };
+    (0..count).map(release).collect()
+}
+
+fn other_files(count: usize) -> Files {
+    let file = |index| (format!("{index}.yaml"), format!("name: app{index}\n"));
+    (0..count).map(file).chain(edited(ONE_SERVER).pop()).collect()
+}
+
 fn undefined_hosts(count: usize) -> Files {
     let names = repeat(count, |index| format!("'g{index}', "));
     edited(&format!("{}[redis.r]\nprofiles = ['base']\nhosts = [{names}]", hosts("10.1", count)))
@@ -267,4 +292,10 @@ fn mistakes(count: usize) -> Files {
         )
     };
     edited(&(hosts("10.1", count) + &repeat(count, deployment)))
+}
+
+/// One setting in many wrong spellings, of which `--fix` can only correct one, among unknown settings.
+fn spellings(count: usize) -> Files {
+    let lines = |index| format!("config.tcp-backlog{index} = 100\nconfig.nonsense{index} = 1\n");
+    edited(&format!("{ONE_SERVER}{}", repeat(count, lines)))
 }

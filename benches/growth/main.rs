@@ -1,5 +1,6 @@
-//! Runs the commands that need no server at a usual size and at ten times that, along each axis of their input. Ten times
-//! the input may cost twelve times the time and memory, unless the output grows faster. docs/performance.md has the numbers.
+//! Runs the commands at a usual size and at ten times that, along each axis of their input. Ten times the input may cost twelve
+//! times the time and memory, unless the output grows faster. docs/performance.md has the numbers.
+//! The axes of running servers need redis-server 7.4 in the PATH.
 //!
 //!     cargo bench --bench growth                     # all axes; fails if a cost grows faster
 //!     cargo bench --bench growth -- shards users     # only the axes with these words in their names
@@ -12,6 +13,9 @@
 mod axes;
 #[path = "../memory/mod.rs"]
 mod memory;
+mod running;
+#[path = "../server/mod.rs"]
+mod server;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
@@ -20,6 +24,7 @@ use std::{env, fs};
 
 use axes::{AXES, Axis, Files};
 use memory::peak_memory_mb;
+use server::Server;
 
 const FACTOR: usize = 10;
 const MAX_GROWTH: f64 = 12.0;
@@ -34,8 +39,10 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let words: Vec<String> = env::args().skip(1).filter(|arg| arg != "--bench").collect();
-    let selected =
-        AXES.iter().filter(|axis| words.is_empty() || words.iter().any(|word| axis.name.contains(word)));
+    let selected = AXES
+        .iter()
+        .chain(running::AXES)
+        .filter(|axis| words.is_empty() || words.iter().any(|word| axis.name.contains(word)));
     if let Some(dir) = env::var_os("INPUTS") {
         for axis in selected {
             inputs(axis, Path::new(&dir)).iter().for_each(Input::reset);
@@ -48,13 +55,13 @@ fn main() -> ExitCode {
         "{:<24} {:<42} {:>8} {:>8} {:>6} {:>7} {:>7}",
         "axis", "command", "usual ms", "large ms", "times", "peak MB", "times"
     );
-    let mut too_fast = 0;
+    let mut over_limit = 0;
     for axis in selected {
         let inputs = inputs(axis, dir.path());
-        too_fast += axis.commands.iter().filter(|command| !report(axis, command, &inputs)).count();
+        over_limit += axis.commands.iter().filter(|command| !report(axis, command, &inputs)).count();
     }
-    println!("\n{too_fast} costs grow faster than their input and output");
-    if too_fast == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    println!("\n{over_limit} costs grow faster than their input and output");
+    if over_limit == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 struct Input {
@@ -70,6 +77,12 @@ impl Input {
         for (name, text) in &self.files {
             fs::write(self.dir.join(name), text).unwrap();
         }
+    }
+
+    /// Starts the servers anew, which undoes what `apply` has done.
+    fn start_servers(&self) -> Vec<Server> {
+        let files = self.files.iter().filter(|(name, _)| name.ends_with(running::SUFFIX));
+        files.map(|(name, _)| Server::start(&self.dir, name)).collect()
     }
 }
 
@@ -94,7 +107,7 @@ fn report(axis: &Axis, command: &str, inputs: &[Input; 2]) -> bool {
         usual.time.as_millis(),
         large.time.as_millis(),
         large.peak_mb,
-        if is_within { "" } else { "  too fast" }
+        if is_within { "" } else { "  over the limit" }
     );
     is_within
 }
@@ -112,12 +125,12 @@ fn measure(axis: &Axis, arguments: &str, input: &Input) -> Cost {
         let program = env::var_os("CACHEWRIGHT").unwrap_or_else(|| env!("CARGO_BIN_EXE_cachewright").into());
         let mut command = Command::new(Path::new(&program).canonicalize().unwrap());
         command.args(arguments.split(' ')).current_dir(&input.dir).stdin(Stdio::null());
-        command
+        (command, input.start_servers())
     };
     let mut time = Duration::MAX;
     let mut output_bytes = 0;
     for _ in 0..ROUNDS {
-        let mut command = command();
+        let (mut command, _servers) = command();
         let started = Instant::now();
         let output = command.output().unwrap();
         time = time.min(started.elapsed());
@@ -130,7 +143,9 @@ fn measure(axis: &Axis, arguments: &str, input: &Input) -> Cost {
             break;
         }
     }
-    let peak_mb = peak_memory_mb(command().stdout(Stdio::null()).stderr(Stdio::null()));
+    let (mut command, servers) = command();
+    let peak_mb = peak_memory_mb(command.stdout(Stdio::null()).stderr(Stdio::null()));
+    drop(servers);
     fs::remove_dir_all(&input.dir).unwrap();
     Cost { time, peak_mb, output_bytes: u32::try_from(output_bytes).unwrap() }
 }
