@@ -165,7 +165,7 @@ impl<'s> ImportedInstance<'s> {
                 differences.iter().all(|module| module.old.as_ref().is_none_or(|old| old.is_bundled))
             }
             LineKey::Setting(key) => other.difference(&self.config, key).is_none(),
-            LineKey::User(name) => compare_users(&self.config.users, &other.users)
+            LineKey::User(name) => compare_users(&self.config.users.only(name), &other.users.only(name))
                 .iter()
                 .all(|difference| difference.name() != Some(name.as_str())),
         }

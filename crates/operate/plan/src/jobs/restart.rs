@@ -117,6 +117,13 @@ impl Planner<'_> {
 
     /// Restarts all replicas first: an old version may be unable to copy the data of a new one.
     pub(crate) fn restart_nodes(&mut self) {
+        // Without replicas there is no order to find, which the loop below does anew for each step.
+        if self.group().members.iter().all(Member::is_primary) {
+            for member in self.members(is_restart_due) {
+                self.restart(&member);
+            }
+            return;
+        }
         let may_verify = self.group().members.iter().any(|member| member.work.migrates);
         // Each pass simulates the step that it adds, so after its switchover, a primary comes up again as a replica.
         loop {

@@ -99,6 +99,12 @@ impl Users {
         Users { known: self.known.iter().map(change).collect(), ..self.clone() }
     }
 
+    /// Without the other users whose rules are known, for a comparison of this one.
+    #[must_use]
+    pub fn only(&self, name: &str) -> Self {
+        Users { known: self.get(name).into_iter().cloned().collect(), ..self.clone() }
+    }
+
     /// The same rules, as another server reads them.
     #[must_use]
     pub fn in_dialect(self, dialect: AclDialect) -> Self {
