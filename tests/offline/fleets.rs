@@ -147,6 +147,18 @@ fn diff_says_when_the_servers_of_a_pool_shift() {
 }
 
 #[test]
+fn caches_that_only_their_own_host_reaches_are_no_pool() {
+    let pool = |last: u8| {
+        format!(
+            "memcached.m = {{ version = '1.6', hosts = ['10.0.0.[1-{last}]'], config.listen = '127.0.0.1' }}"
+        )
+    };
+    let dir = temp_dir_with(&[("old.toml", &pool(2)), ("new.toml", &pool(3))]);
+    let report = run(&dir, "diff old.toml new.toml");
+    assert!(report.contains("1 new node") && !report.contains("eviction"), "{report}");
+}
+
+#[test]
 fn a_cluster_on_a_group_needs_pins_and_then_keeps_its_nodes() {
     let spec = |first: u8| {
         format!(

@@ -35,8 +35,10 @@ fn advise(diagnostic: &mut Diagnostic, path: &[&str], main: SourceId, sources: &
         );
         diagnostic.help = vec![help.into()];
     } else if diagnostic.rule.has_tag(Tag::Missing) && path.len() == 2 {
-        // A deployment or a set of sentinels, which other environments complete.
-        diagnostic.notes.push(format!("if {file} does not need it, add `unset = [\"{dotted}\"]` at its top"));
+        // A deployment or a set of sentinels, which other environments complete. Like the next note, this names no spec.
+        diagnostic
+            .notes
+            .push(format!("a spec that does not need it can have `unset = [\"{dotted}\"]` at its top"));
     } else if is_conflict || (diagnostic.rule.is_lint() && path.contains(&"config")) {
         // This does not name the spec, so that `check` can show the finding once for all specs that extend the layer.
         diagnostic.notes.push(format!(

@@ -57,6 +57,8 @@ mod tests {
         for protection in [
             "config.auth-file = '/etc/users'",
             "config.listen = '127.0.0.1'",
+            // The profile that was meant may have either.
+            "profiles = ['undefined']",
             "lints.open-memcached = 'allow'",
         ] {
             assert!(!is_open("hosts", &format!("hosts = ['10.0.0.1']\n{protection}")), "{protection}");

@@ -165,7 +165,7 @@ impl Lowering<'_> {
 
     /// The untyped table of a Redis or Valkey deployment. Both sections may have its name, so the span decides.
     fn raw_deployment(&self, deployment: &Spanned<String>) -> Option<&RawTable> {
-        ["redis", "valkey"].iter().find_map(|section| {
+        ["redis", "valkey", "memcached"].iter().find_map(|section| {
             let entry = self.root.table(section)?.entries.get(&deployment.value)?;
             if entry.key_span == deployment.span { entry.value.value.as_table() } else { None }
         })

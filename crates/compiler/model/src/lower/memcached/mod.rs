@@ -72,6 +72,10 @@ fn deployment(
     let base = ServerConfig::new(NodeKind::Memcached, target);
     let mut doubts = Doubts::default();
     doubts.add_each(shared.invalid_settings.iter().cloned(), Doubt::Invalid);
+    let as_deployment = spec.clone().into();
+    if lowering.settings_unreadable(name, &as_deployment) {
+        doubts.add_about_all(Doubt::Invalid);
+    }
     let mut nodes = Vec::new();
     for bare in &bare_nodes {
         // `explicit` has what the spec writes. It is kept apart from `merged`, to detect conflicts with derived
@@ -120,7 +124,7 @@ fn deployment(
         service,
         observer: spec.observer.as_ref().and_then(observer),
         spec_partially_parsed: lowering.has_unreadable_layer,
-        ..Deployment::new(servers, spec.clone().into())
+        ..Deployment::new(servers, as_deployment)
     };
     set::complete(&mut deployment, Settings::default(), doubts);
     Some(deployment)

@@ -8,12 +8,17 @@ use super::inventory::Inventory;
 use super::shorthands::State;
 use crate::spec::raw::{RawNode, RawTable};
 
+/// A suggestion compares a name with all others.
+const MAX_SUGGESTIONS: usize = 1000;
+
 pub(super) struct Groups<'i> {
     inventory: &'i Inventory,
     /// The keys of `[hosts]`, each with its span.
     hosts: BTreeMap<String, Span>,
     /// The groups that those hosts name.
     written: BTreeMap<String, WrittenGroup>,
+    /// The groups that a list has named so far.
+    used: BTreeSet<String>,
     /// The hosts of the inventory that a list has named so far.
     pub used_from_inventory: BTreeSet<String>,
 }
@@ -43,7 +48,8 @@ impl<'i> Groups<'i> {
                 written.entry(group.to_owned()).or_insert(empty).hosts.push(name.clone());
             }
         }
-        let groups = Groups { inventory, hosts, written, used_from_inventory: BTreeSet::new() };
+        let groups =
+            Groups { inventory, hosts, written, used: BTreeSet::new(), used_from_inventory: BTreeSet::new() };
         for (name, group) in &groups.written {
             groups.report_if_host(name, group.span, state);
         }
@@ -71,7 +77,8 @@ impl<'i> Groups<'i> {
 
     /// The hosts of the group that a list names at `span`. They are sorted by name, so that neither the order of lines
     /// nor that of an inventory changes the order of a pool. `None` if the group has none, which is reported.
-    pub(super) fn members(&self, name: &str, span: Span, state: &mut State<'_>) -> Option<Vec<String>> {
+    pub(super) fn members(&mut self, name: &str, span: Span, state: &mut State<'_>) -> Option<Vec<String>> {
+        self.used.insert(name.to_owned());
         let mut hosts = self.inventory.members(name);
         match self.written.get(name) {
             Some(group) => hosts.extend(group.hosts.iter().map(String::as_str)),
@@ -93,6 +100,18 @@ impl<'i> Groups<'i> {
         let mut hosts = Vec::from_iter(hosts);
         hosts.sort_by_cached_key(|host| natural_key(host));
         Some(hosts.into_iter().map(str::to_owned).collect())
+    }
+
+    /// Reports the groups that no list names, but that resemble one that a list does. Their hosts would get no node, and
+    /// `unused-host` misses that if they have other nodes. Other unused groups may be for other specs that share the hosts.
+    pub(super) fn report_misspelled(&self, state: &mut State<'_>) {
+        let unused = self.written.iter().filter(|(name, _)| !self.used.contains(*name));
+        for (name, group) in unused.take(MAX_SUGGESTIONS) {
+            let Some(intended) = closest_match(name, self.used.iter().map(String::as_str)) else { continue };
+            let title = format!("nothing uses the group `{}`", name.escape_debug());
+            let help = format!("did you mean `{}`? If not, use it or remove it", intended.escape_debug());
+            state.diagnostics.push(Diagnostic::new(builtin::UNUSED_HOST, group.span, title).help(help));
+        }
     }
 
     /// Records that a list names this host.

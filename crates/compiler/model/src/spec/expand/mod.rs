@@ -56,6 +56,9 @@ pub(super) fn expand(
             lists::expand(deployment, &mut groups, &mut state);
         }
     }
+    if !state.is_incomplete {
+        groups.report_misspelled(&mut state);
+    }
     inventory.declare_hosts(root, &groups.used_from_inventory);
     strings::fill_hosts(root, &mut state);
     strings::record_profile_settings(root, &mut state);

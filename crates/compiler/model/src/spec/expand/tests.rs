@@ -246,3 +246,22 @@ fn a_small_file_cannot_become_a_huge_spec() {
         ["with this, the ranges and lists of the spec name more than 100000 hosts"]
     );
 }
+
+#[test]
+fn a_misspelled_group_of_a_host_is_reported() {
+    let spec = |group: &str| {
+        format!(
+            "hosts.a = {{ address = '10.0.0.1', groups = ['pool'] }}\nhosts.b = {{ address = '10.0.0.2', groups = ['{group}'] }}\n\
+             memcached.m = {{ version = '1.6', hosts = ['pool'] }}\nmemcached.n = {{ version = '1.6', hosts = ['b:11212'] }}"
+        )
+    };
+    assert_eq!(errors(&spec("pol")), ["nothing uses the group `pol`"]);
+    assert_eq!(errors(&spec("spares")), [""; 0]);
+}
+
+#[test]
+fn a_range_without_quotes_is_explained() {
+    let lowered = lower_spec("[hosts]\nmc[1-3].address = 'a'", &[]);
+    let error = lowered.diagnostics.iter().next().unwrap();
+    assert!(format!("{:?}", error.help).contains("in quotes"), "{error:?}");
+}

@@ -10,6 +10,8 @@ use toml_parser::parser::{EventKind, parse_document};
 use super::{ParseResult, syntax_error};
 use crate::spec::raw::{RawNode, RawTable, RawValue};
 
+const RANGE_HELP: &str = "write a name with a range in quotes, such as `\"mc[1-3]\"`";
+
 /// Parses a TOML text. The error is the first syntax error in the file.
 pub fn parse(id: SourceId, text: &str) -> ParseResult<RawTable> {
     // The parser has several passes, so the error that it finds first may not be the first in the file.
@@ -20,9 +22,16 @@ pub fn parse(id: SourceId, text: &str) -> ParseResult<RawTable> {
     };
     // Make it one line, without the parser's hint at literal strings.
     let message = message.replace('\n', ", ").replace(", expected literal string", "");
+    let help = if starts_range(text, range.start) { Some(RANGE_HELP) } else { help_for(&message) };
     let mut error = syntax_error(id, range, format!("not valid TOML: {message}"));
-    error.help.extend(help_for(&message).map(Into::into));
+    error.help.extend(help.map(Into::into));
     Err(error.into())
+}
+
+/// Whether the `[` of a name such as `mc[1-3]` is at this offset.
+fn starts_range(text: &str, offset: usize) -> bool {
+    let Some((before, [b'[', first, ..])) = text.as_bytes().split_at_checked(offset) else { return false };
+    first.is_ascii_digit() && before.last().is_some_and(|last| last.is_ascii_alphanumeric() || *last == b'-')
 }
 
 /// Help for common mistakes, recognized by the wording of the `toml` crate's message.
