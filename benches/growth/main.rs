@@ -1,4 +1,4 @@
-//! Runs the commands at a usual size and at ten times that, along each axis of their input. Ten times the input may cost twelve
+//! Runs commands at a usual size and at ten times that, along each axis of their input. Ten times the input may cost twelve
 //! times the time and memory, unless the output grows faster. docs/performance.md has the numbers.
 //! The axes of running servers need redis-server 7.4 in the PATH.
 //!
