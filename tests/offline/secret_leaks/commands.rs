@@ -115,8 +115,9 @@ fn no_command_shows_a_secret() {
         ] {
             assert_eq!(run(&canary_spec, &["explain", "spec.toml", node]), Some(0), "{node}");
             for directive in ["requirepass", "tls-key-file-pass", "auth-pass"] {
-                // Only sentinels have `auth-pass`.
-                let code = if directive == "auth-pass" && !node.starts_with("sentinels-") { 2 } else { 0 };
+                // Only sentinels have `auth-pass`, and the deployment that has it as a key.
+                let has_auth_pass = node.starts_with("sentinels-") || node == "named/h2";
+                let code = if directive == "auth-pass" && !has_auth_pass { 2 } else { 0 };
                 let args = ["explain", "spec.toml", node, directive];
                 assert_eq!(run(&canary_spec, &args), Some(code), "{args:?}");
             }
