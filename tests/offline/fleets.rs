@@ -148,14 +148,16 @@ fn diff_says_when_the_servers_of_a_pool_shift() {
 
 #[test]
 fn caches_that_only_their_own_host_reaches_are_no_pool() {
-    let pool = |last: u8| {
-        format!(
-            "memcached.m = {{ version = '1.6', hosts = ['10.0.0.[1-{last}]'], config.listen = '127.0.0.1' }}"
-        )
-    };
-    let dir = temp_dir_with(&[("old.toml", &pool(2)), ("new.toml", &pool(3))]);
-    let report = run(&dir, "diff old.toml new.toml");
-    assert!(report.contains("1 new node") && !report.contains("eviction"), "{report}");
+    for platform in ["files", "hosts"] {
+        let spec = |last: u8| {
+            format!(
+                "name = 'x'\nplatform = '{platform}'\nmemcached.m = {{ version = '1.6', hosts = ['10.0.0.[1-{last}]'], config.listen = '127.0.0.1' }}"
+            )
+        };
+        let dir = temp_dir_with(&[("old.toml", &spec(2)), ("new.toml", &spec(3))]);
+        let report = run(&dir, "diff old.toml new.toml");
+        assert!(report.contains("1 new node") && !report.contains("eviction"), "{report}");
+    }
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! What changes do to the items of a pool of memcached servers.
 
-use cachewright_model::{AnyNode, ServerConfig};
+use std::collections::BTreeSet;
+
+use cachewright_model::access::Reachability;
+use cachewright_model::{AnyNode, Deployment, Model, ServerConfig};
 use cachewright_servers::names::{
     DISABLE_CAS, ENABLE_SASL, EXT_PATH, MAX_ITEM_SIZE, MEMORY_FILE, MEMORY_LIMIT, NO_CHUNKED_ITEMS,
     NO_MODERN, NO_SLAB_REASSIGN, PROTOCOL, SLAB_CHUNK_MAX, SLAB_GROWTH_FACTOR, SLAB_MIN_SIZE, SLAB_REASSIGN,
@@ -64,6 +67,17 @@ pub fn has_warm_restarts(node: &AnyNode<'_>) -> bool {
 pub(crate) fn takes_commands(config: &ServerConfig) -> bool {
     !config.bool_equals(ENABLE_SASL, true)
         && config.text(PROTOCOL).is_none_or(|protocol| protocol != "binary")
+}
+
+/// Whether each server is the only one that the clients on its host can reach. They then have no list to choose from, so
+/// the servers are not a pool.
+pub fn is_one_cache_per_host(model: &Model, deployment: &Deployment) -> bool {
+    let mut hosts = BTreeSet::new();
+    deployment.servers().all(|server| {
+        let host = model.host(server.host());
+        let is_local = !host.is_loopback() && server.memcached_reachability(host) == Some(Reachability::Host);
+        is_local && hosts.insert(server.host())
+    })
 }
 
 /// The numbers of servers in a change to a pool.

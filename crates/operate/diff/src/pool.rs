@@ -2,17 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use cachewright_change::memcached::PoolChange;
+use cachewright_change::memcached::{PoolChange, is_one_cache_per_host};
 use cachewright_change::{Change, ChangeClass, ComparedValue, Hazard, Risk, Subject};
 use cachewright_diagnostic::pluralize;
-use cachewright_model::access::Reachability;
 use cachewright_model::{Deployment, Model};
 
 const BY_POSITION: &str =
     "clients that choose a server by its place in the list, as with modulo or jump hashing";
 
 pub(super) fn change(old: (&Model, &Deployment), new: (&Model, &Deployment)) -> Option<Change> {
-    if is_one_cache_per_host(old) && is_one_cache_per_host(new) {
+    let (old_model, old_pool) = old;
+    let (new_model, new_pool) = new;
+    if is_one_cache_per_host(old_model, old_pool) && is_one_cache_per_host(new_model, new_pool) {
         return None;
     }
     let before = addresses(old);
@@ -44,17 +45,6 @@ pub(super) fn change(old: (&Model, &Deployment), new: (&Model, &Deployment)) -> 
     let live = ComparedValue::Text(pluralize(before.len(), "server"));
     let wanted = ComparedValue::Text(pluralize(after.len(), "server") + difference);
     Some(Change::new(Subject::Topology, ChangeClass::Changed, wanted, live).risky(hazard))
-}
-
-/// Whether each server is the only one that the clients on its host can reach, so that they have no list to choose from.
-fn is_one_cache_per_host((model, pool): (&Model, &Deployment)) -> bool {
-    let mut hosts = BTreeSet::new();
-    pool.servers().all(|server| {
-        let host = model.host(server.host());
-        !host.is_loopback()
-            && server.memcached_reachability(host) == Some(Reachability::Host)
-            && hosts.insert(server.host())
-    })
 }
 
 /// In the order of the spec.

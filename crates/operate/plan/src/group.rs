@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cachewright_change::Risk;
+use cachewright_change::memcached::is_one_cache_per_host;
 use cachewright_change::risks::empty_promotion;
 use cachewright_live::{Contender, Link, Role, choose_primary};
 use cachewright_model::peers::Address;
@@ -26,6 +27,7 @@ use crate::jobs::slot_moves::{DataSize, Evictable, Memory};
 
 /// A deployment or a sentinel set.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Group {
     /// Its directory in the rendered output: `sessions`, `sentinels-main`.
     pub name: String,
@@ -42,6 +44,8 @@ pub struct Group {
     pub has_manual_proxy: bool,
     /// Whether its clients use a Kubernetes Service that leads to the initial primary, whatever the roles.
     pub has_fixed_service: bool,
+    /// Whether it has memcached servers among which clients spread their keys.
+    pub is_pool: bool,
     /// Whether its users install its files, and start its servers.
     pub has_plain_files: bool,
     /// The failure that the spec says it survives.
@@ -432,7 +436,7 @@ impl DeclaredShard {
 
 impl Group {
     /// A group without members yet. A group that is not in the spec counts as standalone.
-    pub(super) fn new(name: &str, deployment: Option<&Deployment>) -> Self {
+    pub(super) fn new(model: &Model, name: &str, deployment: Option<&Deployment>) -> Self {
         Group {
             name: name.to_owned(),
             kind: deployment.map_or(GroupKind::Standalone, GroupKind::from_deployment),
@@ -445,6 +449,9 @@ impl Group {
             has_manual_proxy: deployment
                 .is_some_and(|deployment| deployment.proxy().is_some() && deployment.platform.has_hosts()),
             has_fixed_service: deployment.is_some_and(|deployment| deployment.pod_for_writers().is_some()),
+            is_pool: deployment.is_some_and(|deployment| {
+                deployment.is_memcached() && !is_one_cache_per_host(model, deployment)
+            }),
             has_plain_files: deployment.is_some_and(|deployment| deployment.platform.has_plain_files()),
             survives: deployment.and_then(|deployment| Some(deployment.spec.survives?.value)),
             stray_primary: None,

@@ -3,12 +3,12 @@
 use cachewright_change::Risk;
 use cachewright_change::memcached::PoolChange;
 
-use super::group::{Group, GroupKind};
+use super::group::Group;
 use super::step::{Operation, Step, Warning};
 
 /// Warns of the keys that map to another server, on the first step that changes a pool.
 pub(super) fn add_risk(group: &Group, steps: &mut [&mut Step]) {
-    if group.kind != GroupKind::Memcached {
+    if !group.is_pool {
         return;
     }
     let added = group.declared().filter(|member| member.is_new).count();

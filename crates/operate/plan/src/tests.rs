@@ -69,6 +69,7 @@ fn replicated() -> Group {
         unknown: Vec::new(),
         has_manual_proxy: false,
         has_fixed_service: false,
+        is_pool: false,
         has_plain_files: false,
         survives: None,
         stray_primary: None,
@@ -160,7 +161,7 @@ fn with_replica(mut group: Group, name: &str, of: &str) -> Group {
 /// The servers `a` and `b`, which do not replicate and report no keys.
 fn independent(kind: GroupKind) -> Group {
     let members = ["a", "b"].map(|name| Member { data: Data::default(), ..primary(name) }).into();
-    Group { name: "other".to_owned(), kind, members, ..replicated() }
+    Group { name: "other".to_owned(), is_pool: kind == GroupKind::Memcached, kind, members, ..replicated() }
 }
 
 fn needing_restart(mut group: Group) -> Group {

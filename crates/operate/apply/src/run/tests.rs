@@ -147,6 +147,7 @@ impl<'s> Script<'s> {
         let group = Group {
             has_manual_proxy: false,
             has_fixed_service: false,
+            is_pool: false,
             has_plain_files: false,
             survives: None,
             stray_primary: None,

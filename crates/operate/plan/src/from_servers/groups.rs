@@ -114,7 +114,7 @@ type ByGroup<'a, 'm> = BTreeMap<&'a str, Vec<&'a ObservedNode<'m>>>;
 /// Builds one group: its members, their cluster states, its watchers, and the servers that were reported but not
 /// contacted.
 fn build_group(model: &Model, all: &ByGroup<'_, '_>, name: &str, deployment: Option<&Deployment>) -> Group {
-    let mut group = Group::new(name, deployment);
+    let mut group = Group::new(model, name, deployment);
     let observed = Servers::in_group(all, name);
     // Primaries that replicas name, but that were not observed. They become members, so that roles can refer to them.
     let outside_primary = deployment.and_then(|deployment| deployment.replica_of.as_ref());
