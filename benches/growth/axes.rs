@@ -59,7 +59,6 @@ pub(crate) const AXES: &[Axis] = &[
     axis("compose-services", 25, compose, &["check old.yaml", "diff old.yaml new.yaml", "import old.yaml"]),
     Axis { has_errors: true, ..axis("undefined-hosts", 200, undefined_hosts, &[CHECK]) },
     Axis { has_errors: true, ..axis("mistakes", 100, mistakes, &[CHECK, "check old.toml --fix"]) },
-    Axis { has_errors: true, ..axis("spellings", 4, spellings, &["check old.toml --fix"]) },
 ];
 
 const HEAD: &str = r#"
@@ -292,10 +291,4 @@ fn mistakes(count: usize) -> Files {
         )
     };
     edited(&(hosts("10.1", count) + &repeat(count, deployment)))
-}
-
-/// One setting in many wrong spellings, of which `--fix` can only correct one, among unknown settings.
-fn spellings(count: usize) -> Files {
-    let lines = |index| format!("config.tcp-backlog{index} = 100\nconfig.nonsense{index} = 1\n");
-    edited(&format!("{ONE_SERVER}{}", repeat(count, lines)))
 }

@@ -73,14 +73,14 @@ impl Inventory {
         if self.servers.is_empty() {
             return String::new();
         }
-        let mut alike: BTreeMap<[String; 3], Vec<&ServerRow>> = BTreeMap::new();
+        let mut equal_rows: BTreeMap<[String; 3], Vec<&ServerRow>> = BTreeMap::new();
         for server in &self.servers {
-            alike.entry(server.cells()).or_default().push(server);
+            equal_rows.entry(server.cells()).or_default().push(server);
         }
         let mut table = TextTable::with_header(["SERVER", "VERSION", "WHERE", "CHECKED"]);
         for server in &self.servers {
             let cells = server.cells();
-            let (name, copies) = match &alike[&cells][..] {
+            let (name, copies) = match &equal_rows[&cells][..] {
                 all if all.len() <= MAX_ALIKE_ROWS => (server.name.clone(), server.copies),
                 [first, ..] if !std::ptr::eq(*first, server) => continue,
                 all => (

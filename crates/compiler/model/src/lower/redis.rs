@@ -31,8 +31,8 @@ use crate::spec::variables::PORT;
 use crate::spec::{ConfigTable, DeploymentSpec, HostEntry, Platform, Replicas, TopologyKind};
 use crate::users::AclDialect;
 use crate::{
-    Deployment, Doubt, Doubts, Host, HostId, Login, Monitor, Node, NodeKind, Part, ServerConfig, ServerSet,
-    Settings, Tls, Topology,
+    Backup, Deployment, Doubt, Doubts, Host, HostId, Login, Monitor, Node, NodeKind, Part, ServerConfig,
+    ServerSet, Settings, Tls, Topology,
 };
 
 /// Lowers every deployment whose engine, version and topology are known.
@@ -89,7 +89,8 @@ fn deployment(
     name: &Spanned<String>,
     record: &Spanned<DeploymentSpec>,
 ) -> Option<Deployment> {
-    let (spec, platform) = (&record.value, record.value.platform());
+    let spec = &record.value;
+    let platform = spec.platform();
     // Look up names even if the version or a host is unknown, so that they count as used.
     let sentinel_set = referenced_sentinels(lowering, spec);
     let layout = spec.topology.and_then(|topology| place(lowering, name, record, topology));
@@ -98,9 +99,7 @@ fn deployment(
     let mut target = target(engine, version, spec.build.as_deref(), &lowering.facts, lowering.diagnostics)?;
     target.build.modules = modules::features(spec);
 
-    // A managed service makes its own backups.
-    let backup_table = spec.backup.as_ref().filter(|_| !platform.is_managed());
-    let backup = backup_table.and_then(|table| backup::backup(lowering, name, table));
+    let backup = own_backup(lowering, name, spec);
 
     // Mistakes in settings are reported even if the nodes are unknown.
     let context = ConfigContext {
@@ -198,6 +197,14 @@ fn deployment(
         lower_on_service(lowering, &mut deployment, version);
     }
     Some(deployment)
+}
+
+/// `None` on a managed service, which makes its own backups.
+fn own_backup(lowering: &mut Lowering<'_>, name: &Spanned<String>, spec: &DeploymentSpec) -> Option<Backup> {
+    if spec.platform().is_managed() {
+        return None;
+    }
+    backup::backup(lowering, name, spec.backup.as_ref()?)
 }
 
 /// The settings that the spec writes for all nodes: those of the profiles, and then the deployment's own.

@@ -14,7 +14,7 @@ use cachewright_servers::text::shell::printable_word;
 use crate::backend::{RenderedDir, nodes};
 use crate::bootstrap_script;
 
-/// Nobody starts more servers than this by hand, so each deployment then shows only its first.
+/// More servers than this are not started by hand, so each deployment then shows only its first.
 const MAX_LISTED_NODES: usize = 12;
 
 pub(super) fn text(output: &RenderedDir<'_>, deployments: &[&Deployment]) -> String {

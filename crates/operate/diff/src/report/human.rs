@@ -50,16 +50,16 @@ fn details(report: &DiffReport<'_>, prefix: &str, options: HumanOptions) -> Term
     for servers in &report.diff.new_servers {
         new_servers.entry(&servers.deployment).or_default().push(servers);
     }
-    // The deployments in which all nodes change alike, by the text of that change.
-    let mut alike: BTreeMap<String, Vec<&String>> = BTreeMap::new();
+    // The deployments in which all nodes have the same change, by the text of that change.
+    let mut by_change: BTreeMap<String, Vec<&String>> = BTreeMap::new();
     for (name, section) in &sections {
         if report.is_spec && changes_as_a_whole(section) && !new_servers.contains_key(name.as_str()) {
-            alike.entry(body(section, options, |_| None)).or_default().push(name);
+            by_change.entry(body(section, options, |_| None)).or_default().push(name);
         }
     }
-    alike.retain(|_, names| names.len() >= MIN_SHARED);
+    by_change.retain(|_, names| names.len() >= MIN_SHARED);
     let shared: BTreeMap<&String, &Vec<&String>> =
-        alike.values().flat_map(|names| names.iter().map(move |name| (*name, names))).collect();
+        by_change.values().flat_map(|names| names.iter().map(move |name| (*name, names))).collect();
 
     for (name, section) in &sections {
         match shared.get(name) {
