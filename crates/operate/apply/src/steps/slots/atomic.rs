@@ -6,6 +6,7 @@
 //! - Redis imports beyond its `maxmemory`, or evicts other keys (seen on 8.6 and 8.8).
 //! - A server that thaws during its own failover finishes the migration, and then loses the slots' newest writes with its
 //!   role. So the migration is cancelled before either side can be replaced: by this run, or by the lease of the frozen side.
+//!   If the target has frozen just after it took the slots, that comes too late: see `epochs.rs`.
 //!
 //! A *lease* ([`Leased`]) works like a watchdog timer: unless this run renews it, the server cancels the migration
 //! itself. A server is *frozen* while its process does not run, and *thaws* when it continues.
@@ -23,8 +24,10 @@ use cachewright_plan::{Group, Memory};
 use cachewright_servers::catalog::{Engine, Version};
 use cachewright_servers::names::{CLUSTER_DATABASES, MASTERUSER};
 
+use super::epochs::{outrank_target, skip_epoch};
 use super::keys::decode;
 use super::slot_move::{Batch, SlotMove, connect_to_copies};
+use super::stalls::try_connect;
 use crate::fleet::Fleet;
 use crate::fleet::addresses::node_id;
 use crate::fleet::error::StepError;
@@ -142,6 +145,7 @@ impl Migration {
     /// measure of progress.
     fn watch(
         &mut self,
+        fleet: &Fleet<'_>,
         slot_move: &mut SlotMove<'_>,
         batch: &Batch,
         before: &Observed,
@@ -153,6 +157,12 @@ impl Migration {
             // Ask for a failure first, but only believe it if the slots have not arrived: a source that gives away its
             // last slot turns into a replica, and forgets the migration.
             let failure = self.failure();
+            // A second timeout would end after the cluster has replaced a frozen target.
+            if let Err(error) = &failure
+                && try_connect(fleet, slot_move.group, slot_move.to).is_none()
+            {
+                return Err(error.clone().into());
+            }
             if self.has_arrived(&batch.slots)? {
                 return Ok(());
             }
@@ -269,12 +279,19 @@ fn move_batches(
         let result = match started {
             Err(ClientError::Rejected(reply)) => Err(StepError::MigrationFailed(reply)),
             Err(error) => Err(error.into()),
-            Ok(_) => migration.watch(slot_move, &batch, &before),
+            Ok(_) => migration.watch(fleet, slot_move, &batch, &before),
         };
         if let Err(error) = result {
-            // If the server does not answer, the next plan has a step for this.
+            // If one of these calls fails, the next plan reports the server, or has a step to cancel the migration.
+            let is_target_silent = try_connect(fleet, group, to).is_none();
+            if is_target_silent {
+                let _ = skip_epoch(fleet, slot_move);
+            }
             let cancel = migration.protocol.cancel_command();
             let _ = migration.driver().client().command(cancel);
+            if is_target_silent {
+                let _ = outrank_target(fleet, slot_move);
+            }
             // Another attempt would fail too if a module does not support it, or if clients write too fast.
             if let StepError::MigrationFailed(_) = error {
                 // Also for later steps: after a long attempt, this one is outdated and planned again.

@@ -27,7 +27,7 @@ use crate::fleet::poll::poll;
 /// takes at least twice as long.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 /// In multiples of `cluster-node-timeout`. The others need one to suspect a primary, and up to as long again to agree and to vote.
-const FAILOVER_TIME: u32 = 3;
+pub(super) const FAILOVER_TIME: u32 = 3;
 /// The last command that a target shows for a connection of `MIGRATE`.
 const MIGRATE_COMMANDS: [&str; 4] = ["NULL", "auth", "select", "restore-asking"];
 
@@ -78,7 +78,7 @@ pub(super) fn delete_imported(node: &mut RedisClient, keys: &[&Vec<u8>]) -> Resu
 }
 
 /// A new connection to a server, if it answers at once.
-fn try_connect(fleet: &Fleet<'_>, group: &Group, name: &str) -> Option<RedisClient> {
+pub(super) fn try_connect(fleet: &Fleet<'_>, group: &Group, name: &str) -> Option<RedisClient> {
     let timeouts = Timeouts { connect: PROBE_TIMEOUT, reply: PROBE_TIMEOUT, retries: 0 };
     let mut client = RedisClient::open(fleet.options(&group.name, name).ok()?.clone(), timeouts).ok()?;
     client.command(&["PING"]).ok()?;
