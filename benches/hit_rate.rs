@@ -1,5 +1,5 @@
 //! How well `analyze` predicts hit rates. Each workload runs against real servers of five sizes and one with LFU at the
-//! same time. `analyze` only sees the middle one. It takes ten minutes, and docs/hit-rate.md sums up its table.
+//! same time. `analyze` only sees the middle one. It takes ten minutes, and docs/performance.md sums up its table.
 //!
 //!     scripts/fetch && SEED=1 cargo bench --bench hit_rate
 

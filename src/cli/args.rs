@@ -91,12 +91,12 @@ pub(super) enum CliCommand {
     Down(super::up::LocalArgs),
     /// Compare running servers with the spec
     ///
-    /// Changes nothing: `cachewright explain drift-reference` lists the commands that it sends. Exit codes: 0 no drift, 1 drift, 2 wrong usage or a spec with errors,
+    /// Changes nothing: `cachewright explain drift#commands-that-drift-sends` lists the commands that it sends. Exit codes: 0 no drift, 1 drift, 2 wrong usage or a spec with errors,
     /// 3 something could not be checked (takes precedence over 1).
     Drift(Box<super::drift::DriftArgs>),
     /// Show whether running servers are healthy, and what should change
     ///
-    /// Changes nothing: `cachewright explain analyze` lists the commands that it sends. Exit codes: 0 no problems, 1 something is
+    /// Changes nothing: `cachewright explain monitoring#what-analyze-sends` lists the commands that it sends. Exit codes: 0 no problems, 1 something is
     /// wrong now, or would be after a failover, 2 wrong usage or a spec with errors, 3 something could not be checked (takes precedence over 1).
     Analyze(Box<super::analyze::AnalyzeArgs>),
     /// Draw the topology, as Mermaid or SVG

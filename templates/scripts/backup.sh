@@ -289,7 +289,7 @@ load() {
     keys=$(ask_temporary_server INFO keyspace | awk -F '[=,]' '/^# Keyspace/ { ok = 1 } /^db/ { n += $2 } END { print n + 0; if (!ok) exit 3 }') ||
         fail "the temporary server has stopped after loading $1"
     [ "$(ask_temporary_server EXISTS cachewright:restore-in-progress)" = 0 ] ||
-        fail 'a restore has not finished, so the servers have only a part of the keys: see cachewright explain restore#if-it-stops'
+        fail 'a restore has not finished, so the servers have only a part of the keys: see cachewright explain backup#if-a-restore-stops'
     [ "$(ask_temporary_server EXISTS "$status_key")" != 1 ] || keys=$((keys - 1))
     kill -9 "$server_pid"
     wait "$server_pid" 2>/dev/null

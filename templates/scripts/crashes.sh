@@ -1,6 +1,6 @@
 # Replicas copy whatever their primary has loaded: nothing, or after a crash less than they have. So a primary asks the
 # other nodes first. If one of them has replaced it, it follows that one. If they wait for it and have more, it does not
-# start. docs/rollout.md lists what ends each wait. `judge_start` in the planner of `apply` has the same rules, and
+# start. docs/reboots.md lists what ends each wait. `judge_start` in the planner of `apply` has the same rules, and
 # its tests compare the two.
 
 : "${accepts_loss?}" # whether every start is as after --accept-data-loss

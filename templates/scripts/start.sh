@@ -1,6 +1,6 @@
 #!/bin/sh
 # Prepares the working file of a Redis, Valkey or Sentinel server: the rendered file with the secrets, which the server
-# may rewrite. This script is part of cachewright; see `cachewright explain rollout`. Run it as the user of the server.
+# may rewrite. This script is part of cachewright; see `cachewright explain reboots`. Run it as the user of the server.
 #
 #   start.sh [OPTION]                        prepares; without an option, only while the server is stopped
 #   start.sh [OPTION] PROGRAM [ARGUMENT...]  prepares, then runs PROGRAM with the working file

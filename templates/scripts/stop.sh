@@ -1,6 +1,6 @@
 #!/bin/sh
 # Hands the role of a primary over to a replica, and pauses writes. The unit runs this right before it stops the server.
-# This script is part of cachewright; see `cachewright explain rollout#stopping-and-rebooting`.
+# This script is part of cachewright; see `cachewright explain reboots#stopping-and-rebooting`.
 #
 #   stop.sh --hand-over    the server must be stopped afterwards
 #

@@ -83,20 +83,6 @@ fn a_short_spec_renders_the_files_of_the_long_one() {
 }
 
 #[test]
-fn the_spec_of_the_manual_has_no_findings_and_its_answers() {
-    let page = include_str!("../../docs/fleets.md");
-    let block =
-        |language: &str| page.split(&format!("```{language}\n")).nth(1).unwrap().split("```").next().unwrap();
-    let dir = temp_dir_with(&[("cachewright.toml", block("toml"))]);
-    assert!(run(&dir, "check cachewright.toml").contains("no findings"));
-    for command in block("console").split("$ cachewright ").skip(1) {
-        let (line, expected) = command.split_once('\n').unwrap();
-        let output = run(&dir, line);
-        assert!(expected.split("…\n").all(|part| output.contains(part)), "{output}");
-    }
-}
-
-#[test]
 fn explain_shows_each_step_for_keys_and_settings() {
     let dir = example();
     let queries = [

@@ -42,7 +42,10 @@ fn example() -> (Diagnostics, Sources) {
 #[test]
 fn every_field_is_documented_and_every_documented_field_is_there() {
     let (diagnostics, sources) = example();
-    let doc = include_str!("../../docs/json.md").split("## Other documents").next().unwrap();
+    let doc = include_str!("../../docs/json.md")
+        .split("\n## ")
+        .find(|section| section.starts_with("check\n"))
+        .unwrap();
     let text = json::render(&diagnostics, &sources);
     let mut fields = Vec::new();
     collect(&serde_json::from_str(&text).unwrap(), &mut fields);
@@ -52,15 +55,13 @@ fn every_field_is_documented_and_every_documented_field_is_there() {
     fields.sort();
     fields.dedup();
 
-    // Each row of a table starts with the name of a field.
-    let mut documented: Vec<String> = doc
-        .lines()
-        .filter_map(|line| line.strip_prefix("| `")?.split('`').next())
-        .map(str::to_owned)
-        .collect();
-    documented.sort();
-    documented.dedup();
-    assert_eq!(fields, documented);
+    for field in &fields {
+        assert!(doc.contains(&format!("`{field}`")), "{field}");
+    }
+    // Each row of a table starts with the names of fields.
+    for cell in doc.lines().filter_map(|line| line.strip_prefix("| `")?.split("` |").next()) {
+        assert!(cell.split("`, `").all(|name| fields.iter().any(|field| field == name)), "{cell}");
+    }
 }
 
 /// Adds the names of all fields in a JSON value, at any depth.

@@ -1,4 +1,4 @@
-//! Input at and past the limits in docs/limits.md: it is read, or named with its reason.
+//! Input at and past the limits in docs/check.md: it is read, or named with its reason.
 
 use std::fs;
 

@@ -19,7 +19,11 @@ fn the_binary_has_a_rule_for_every_page() {
     pages.remove("README");
 
     let list = run_in(Path::new("."), &["explain"]).out;
-    let table = list.lines().skip(1).take_while(|line| !line.is_empty());
+    let table = list
+        .lines()
+        .skip_while(|line| !line.starts_with("RULE "))
+        .skip(1)
+        .take_while(|line| !line.is_empty());
     let listed: BTreeSet<String> = table.map(|row| row.split(' ').next().unwrap().to_owned()).collect();
     assert_eq!(listed, pages);
     assert_eq!(Rule::all().count(), pages.len());

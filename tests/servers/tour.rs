@@ -1,15 +1,16 @@
-//! Runs the `console` blocks of README.md, the tutorial and some guides as they are printed, and compares their output.
+//! Follows README.md and each how-to page as they are printed, and compares the output of their commands.
 //!
 //! The last test makes the README's picture of a terminal session from real output.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::process::Command;
 
 use anstyle_svg::Palette;
 use cachewright_test_servers::files::{repo_path, write};
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::servers::{Engine, Server, Servers};
-use cachewright_test_servers::tools::tool;
+use cachewright_test_servers::tools::{tool, tool_path};
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 use regex::Regex;
 
@@ -27,38 +28,58 @@ struct Step {
     printed: String,
 }
 
-/// The steps of a Markdown page. Each `$ ` line of a `console` block is a command.
-///
-/// A `toml` block becomes a command that writes a spec, and a `diff` block one that writes the edited spec. The file is
-/// cachewright.toml, unless the block starts with `# NAME`.
-fn steps(page: &str) -> Vec<Step> {
-    let mut steps = Vec::<Step>::new();
-    let mut language = None;
-    let mut files = BTreeMap::<String, String>::new();
+impl Step {
+    fn write_file(name: &str, text: &str) -> Self {
+        Step {
+            command: format!("mkdir -p $(dirname {name}); cat >{name} <<'END'\n{text}END"),
+            printed: String::new(),
+        }
+    }
+}
+
+/// The language and text of each fenced code block.
+fn code_blocks(page: &str) -> Vec<(String, String)> {
+    let mut blocks = Vec::new();
+    let mut current = None;
     for event in Parser::new(page) {
-        match (event, language.as_deref()) {
-            (Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(name))), _) => language = Some(name),
-            (Event::End(TagEnd::CodeBlock), _) => language = None,
-            (Event::Text(text), Some(language @ ("toml" | "diff"))) => {
-                let name = text.lines().next().unwrap().strip_prefix("# ").unwrap_or("cachewright.toml");
-                let file = files.entry(name.to_owned()).or_default();
-                *file = if language == "diff" { patch(file, &text) } else { text.to_string() };
-                steps.push(Step {
-                    command: format!("cat >{name} <<'END'\n{file}END"),
-                    printed: String::new(),
-                });
+        match (event, &mut current) {
+            (Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(language))), _) => {
+                current = Some((language.to_string(), String::new()));
             }
-            (Event::Text(text), Some("console")) => {
-                for line in text.split_inclusive('\n') {
-                    match line.strip_prefix("$ ") {
-                        Some(command) => {
-                            steps.push(Step { command: command.trim().to_owned(), printed: String::new() });
-                        }
-                        None => steps.last_mut().unwrap().printed.push_str(line),
-                    }
+            (Event::Text(more), Some((_, text))) => text.push_str(&more),
+            (Event::End(TagEnd::CodeBlock), _) => blocks.extend(current.take()),
+            _ => {}
+        }
+    }
+    blocks
+}
+
+/// The steps of a Markdown page. In a `console` block, each `$ ` line is a command, and a `> ` line continues it.
+///
+/// A block that starts with the name of a file in a comment writes that file. A `diff` block edits the last such file.
+fn steps(page: &str) -> Vec<Step> {
+    let file_comment = Regex::new(r"^\{?# ([\w/-]+\.\w+)( #\})?\n").unwrap();
+    let mut steps = Vec::<Step>::new();
+    let mut name = String::new();
+    let mut file = String::new();
+    for (language, text) in code_blocks(page) {
+        if let Some(found) = file_comment.captures(&text) {
+            name = found[1].to_owned();
+            file = text.clone();
+            steps.push(Step::write_file(&name, &file));
+        } else if language == "diff" {
+            file = patch(&file, &text);
+            steps.push(Step::write_file(&name, &file));
+        } else if language == "console" {
+            for line in text.split_inclusive('\n') {
+                if let Some(command) = line.strip_prefix("$ ") {
+                    steps.push(Step { command: command.to_owned(), printed: String::new() });
+                } else if let Some(more) = line.strip_prefix("> ") {
+                    steps.last_mut().unwrap().command.push_str(more);
+                } else {
+                    steps.last_mut().unwrap().printed.push_str(line);
                 }
             }
-            _ => {}
         }
     }
     steps
@@ -82,82 +103,125 @@ fn pattern(printed: &str) -> Regex {
     Regex::new(&format!("^{}$", times.replace_all(&escaped, "[0-9.]+s$2"))).unwrap()
 }
 
-/// Runs all steps of the page at this path in an empty directory, and compares the output of each with the page.
-fn follow(page: &str, server: &Server) {
-    run_steps(page, &steps(&std::fs::read_to_string(repo_path(page)).unwrap()), server);
+/// The script that runs these steps. It stops at a step that shows no particular output and fails.
+fn script(steps: &[Step]) -> String {
+    let mut script = "exec 2>&1; trap 'kill $servers 2>/dev/null; for spec in *.toml; do cachewright down $spec >/dev/null; done' EXIT\n"
+        .to_owned();
+    let in_background = Regex::new(r">(\S+) &$").unwrap();
+    for Step { command, printed } in steps {
+        let command = command.trim_end();
+        script += &format!("{command}\n");
+        if let Some(log) = in_background.captures(command).map(|found| found[1].to_owned()) {
+            script += &format!(
+                "servers=\"$servers $!\"; until grep -qs 'Ready to accept' {log}; do kill -0 $! || exit; sleep 0.1; done\n"
+            );
+        } else if matches!(printed.trim(), "" | "…") {
+            script += "[ $? = 0 ] || exit\n";
+        }
+        script += &format!("echo '{SEPARATOR}'\n");
+    }
+    script
 }
 
-fn run_steps(page: &str, steps: &[Step], server: &Server) {
+/// Runs all steps of a page in an empty directory, and compares the output of each with the page.
+fn follow(page: &str, server: &Server) {
+    // The developer's own Redis may have the ports of the servers that a page starts by hand.
+    let reserved = [Port::reserve(), Port::reserve()];
+    let mut page = page.to_owned();
+    if page.contains("$ redis-server") {
+        for (usual, port) in ["6379", "6380"].iter().zip(&reserved) {
+            page = Regex::new(&format!(r"\b{usual}\b"))
+                .unwrap()
+                .replace_all(&page, port.number().to_string())
+                .into();
+        }
+    }
+    let steps = steps(&page);
+    assert!(steps.iter().any(|step| step.command.contains("cachewright ") && !step.printed.is_empty()));
+
     let dir = tempfile::tempdir().unwrap();
+    let work = dir.path().join("work");
+    std::fs::create_dir(&work).unwrap();
     write(&dir.path().join(".gitconfig"), b"[user]\nname = a\nemail = a@example.org\n", 0o644);
-    let lines: Vec<String> =
-        steps.iter().map(|Step { command, .. }| format!("{command}\necho '{SEPARATOR}'")).collect();
-    let script = format!(
-        "exec 2>&1; trap 'for spec in *.toml; do cachewright down $spec >/dev/null; done' EXIT\n{}",
-        lines.join("\n")
-    );
-    let bin = |binary: &std::path::Path| binary.parent().unwrap().display().to_string();
-    let path =
-        format!("{}:{}:{}:/usr/bin:/bin", bin(BINARY.as_ref()), bin(&server.binary), bin(&tool("openssl")));
+    let programs = [
+        BINARY.into(),
+        server.binary.clone(),
+        tool("openssl"),
+        tool("promtool"),
+        tool_path("python/bin/python3"),
+    ];
+    let dirs =
+        programs.iter().filter_map(|program| program.parent()).chain(["/usr/bin", "/bin"].map(Path::new));
     let mut shell = Command::new("sh");
-    shell.args(["-c", &script]).current_dir(&dir).env_clear().env("PATH", path).env("HOME", dir.path());
+    shell.args(["-c", &script(&steps)]).current_dir(work).env_clear();
+    shell.env("PATH", std::env::join_paths(dirs).unwrap()).env("HOME", dir.path()).env("TMPDIR", dir.path());
     let output = capture(&mut shell).out;
     let results: Vec<&str> = output.split(&format!("{SEPARATOR}\n")).collect();
-    // The page must have been parsed, and the shell must have reached its end.
-    assert!(steps.len() > 8 && results.len() > steps.len(), "{output}");
     // The pages say that the servers may have another version than the spec.
     let version_warning = Regex::new(VERSION_WARNING).unwrap();
-    for (Step { command, printed }, result) in steps.iter().zip(results) {
+    for (Step { command, printed }, result) in steps.iter().zip(&results) {
         let result = version_warning.replace_all(result, "");
-        assert!(pattern(printed).is_match(&result), "$ {command}\n{result}\n{page} shows:\n{printed}");
+        assert!(pattern(printed).is_match(&result), "$ {command}{result}\nThe page shows:\n{printed}");
     }
+    assert!(results.len() > steps.len(), "$ {}{}", steps[results.len() - 1].command, results.last().unwrap());
 }
+
+const README: &str = include_str!("../../README.md");
 
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_readme_works_as_printed() {
-    let page = std::fs::read_to_string(repo_path("README.md")).unwrap();
-    // The developer's own Redis may have the default port.
-    let reserved = Port::reserve();
-    let port = reserved.number().to_string();
-    let mut steps = steps(
-        &page.replace("6379", &port).replace("[redis.cache]\n", &format!("[redis.cache]\nport = {port}\n")),
+    follow(
+        &README.replace("[redis.cache]\n", "[redis.cache]\nport = 6379\n"),
+        Servers::get(Engine::Redis, "7.4"),
     );
-    let start = steps.iter_mut().find(|step| step.command.ends_with('&')).unwrap();
-    start.command += " trap \"kill $!\" EXIT; until grep -qs 'Ready to accept' redis.log; do kill -0 $! || exit; sleep 0.1; done";
-    run_steps("README.md", &steps, Servers::get(Engine::Redis, "7.4"));
+}
+
+/// Makes a test for each page, which runs with this server in `PATH`.
+macro_rules! pages {
+    ($($name:ident: $engine:ident $version:literal,)*) => {
+        const PAGES: &[&str] = &[$(stringify!($name)),*];
+        $(
+            #[test]
+            #[ignore = "needs servers: run scripts/test"]
+            fn $name() {
+                let page = include_str!(concat!("../../docs/", stringify!($name), ".md"));
+                follow(page, Servers::get(Engine::$engine, $version));
+            }
+        )*
+    };
+}
+
+pages! {
+    apply: Redis "7.4",
+    backup: Redis "7.4",
+    check: Redis "7.4",
+    connect: Redis "7.4",
+    diff: Redis "7.4",
+    drift: Redis "7.4",
+    files: Redis "7.4",
+    fleets: Redis "7.4",
+    import: Redis "7.4",
+    keyspaces: Redis "7.4",
+    memcached: Memcached "1.6",
+    monitoring: Redis "7.4",
+    platforms: Redis "7.4",
+    production: Redis "8.8",
+    secrets: Redis "7.4",
+    templates: Redis "7.4",
+    tls: Redis "8.8",
+    tutorial: Redis "8.8",
+    upgrade: Redis "7.4",
 }
 
 #[test]
-#[ignore = "needs servers: run scripts/test"]
-fn the_tutorial_works_as_printed() {
-    follow("docs/tutorial.md", Servers::get(Engine::Redis, "8.8"));
+fn every_how_to_page_is_followed() {
+    let (guides, _) = include_str!("../../docs/SUMMARY.md").split_once("# Reference").unwrap();
+    let names = guides.lines().filter_map(|line| line.strip_suffix(".md)")?.split("](").nth(1));
+    // That page only explains terms.
+    let names: BTreeSet<&str> = names.filter(|name| *name != "basics").collect();
+    assert_eq!(names, PAGES.iter().copied().collect());
 }
-
-#[test]
-#[ignore = "needs servers: run scripts/test"]
-fn the_tls_guide_works_as_printed() {
-    follow("docs/tls.md", Servers::get(Engine::Redis, "8.8"));
-}
-
-#[test]
-#[ignore = "needs servers: run scripts/test"]
-fn the_memcached_guide_works_as_printed() {
-    follow("docs/memcached.md", Servers::get(Engine::Memcached, "1.6"));
-}
-
-const PICTURE_SPEC: &str = r#"format = 1
-name = "shop"
-hosts.a.address = "10.0.1.11"
-
-[redis.sessions]
-version = "8.6"
-topology = "standalone"
-hosts = ["a"]
-config.requirepass.env = "PASSWORD"
-config.maxmemory = "4gb"
-config.maxmemory_policy = "allkeys-lru"
-"#;
 
 /// The terminal's 16 colours. Each has a contrast of at least 7:1 to the background, which is the first.
 fn palette() -> Palette {
@@ -172,23 +236,25 @@ fn palette() -> Palette {
 #[test]
 #[ignore = "needs servers: run scripts/test"]
 fn the_picture_shows_real_output() {
-    let team = Team::new();
-    team.write("shop.toml", PICTURE_SPEC);
+    let team = Team::empty();
+    let (_, spec) = code_blocks(README).into_iter().find(|(language, _)| language == "toml").unwrap();
+    team.write("cachewright.toml", spec.strip_prefix("# cachewright.toml\n").unwrap());
     // Runs a command, and returns it as a terminal shows it: a green `$`, the command in bold, and its output.
     let show = |command: &str, exit_code| {
-        let colored = command.replace("cachewright", "cachewright --color always");
+        let colored = command.replace("cachewright check", "cachewright --color always check");
+        let colored = colored.replace("cachewright drift", "cachewright --color always drift");
         format!(
             "\u{1b}[1;32m$\u{1b}[0m \u{1b}[1m{command}\u{1b}[0m\n{}\n",
             team.run(&format!("exec 2>&1; {colored}"), exit_code)
         )
     };
-    let mut screen = show("cat shop.toml", 0) + &show("cachewright check shop.toml", 1);
-    screen += &show("cachewright check shop.toml --fix", 0);
-    screen += &show("cachewright render shop.toml -o out && ls -C out/sessions/a", 0);
-    let started = team.run("cachewright up shop.toml", 0);
+    let mut screen = show("cat cachewright.toml", 0);
+    screen += &show("sed s/lru/lur/ cachewright.toml | cachewright check -", 1);
+    screen += &show("cachewright up >up.log   # starts the server on this machine", 0);
+    let started = team.run("cat up.log", 0);
     let client = started.lines().find(|line| line.contains("redis-cli")).unwrap();
     team.run(&format!("{client} CONFIG SET maxmemory-policy allkeys-random"), 0);
-    screen += &show("cachewright drift shop.toml --local   # someone has used CONFIG SET", 1);
+    screen += &show("cachewright drift --local   # someone has used CONFIG SET", 1);
 
     // Which patch the test server has is beside the point.
     let screen = Regex::new(VERSION_WARNING).unwrap().replace_all(&screen, "");

@@ -1,4 +1,4 @@
-//! Attacks by a hostile pull request or server, all of which must fail. docs/secrets.md lists the guarantees.
+//! Attacks by a hostile pull request or server, all of which must fail. SECURITY.md lists the guarantees.
 
 mod injection;
 mod masking;

@@ -28,7 +28,7 @@ const EDITS: [(&str, &str); 10] = [
     ("shards = 3", "shards = 4"),
     ("shards = 3", "shards = 5"),
 ];
-/// The most harmful first, as docs/diff.md has them.
+/// The most harmful first, as docs/apply.md has them.
 const RISKS: [&str; 9] = [
     "data-loss",
     "irreversible",
@@ -187,7 +187,7 @@ impl Resharding {
         assert_eq!(run.code, Some(0), "{self:?}: {}", run.combined_output());
     }
 
-    /// Follows docs/cluster.md: pin the placement, edit the spec, and update the pins.
+    /// Follows docs/apply.md: pin the placement, edit the spec, and update the pins.
     fn diff_with_pins(self) -> Diff {
         let unpinned = Input::generated(String::new(), "spec.toml", &self.spec(self.shards[0], ""));
         self.write_pins(&unpinned);

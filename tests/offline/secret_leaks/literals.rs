@@ -450,17 +450,14 @@ fn redacted_in_templates() {
     }
 }
 
-/// The limitation documented in docs/secrets.md: a secret is shown if its template parses and contains no word (such as
+/// The limitation documented in SECURITY.md: a secret is shown if its template parses and contains no word (such as
 /// `password`) that suggests a secret.
 #[test]
 fn secrets_that_cannot_be_detected() {
     let canary_spec = CanarySpec::for_newest_redis();
     let compiled = compile_with_template(&canary_spec, "{% set note = \"@\" | nope %}");
     let text = human::render(&compiled.diagnostics, &compiled.sources, &HumanOptions::default());
-    assert!(
-        CANARY.is_in(text.as_bytes()),
-        "now redacted: remove this limitation from docs/secrets.md:\n{text}"
-    );
+    assert!(CANARY.is_in(text.as_bytes()), "now redacted: remove this limitation from SECURITY.md:\n{text}");
 }
 
 /// Compiles the spec with an additional custom template that consists of `line`, and tries to render that template.

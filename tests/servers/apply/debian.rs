@@ -4,7 +4,7 @@
 use std::process::Output;
 use std::sync::Arc;
 
-use cachewright_test_servers::files::{repo_path, write};
+use cachewright_test_servers::files::write;
 use cachewright_test_servers::wait::{TIMEOUT, try_until, until};
 use tempfile::TempDir;
 
@@ -74,11 +74,9 @@ impl Team {
         std::fs::write(&path, edit(std::fs::read_to_string(&path).unwrap())).unwrap();
     }
 
-    /// Runs the script of docs/leaving.md for a node, whose plain file is in the directory `plain`.
+    /// Runs `leave.sh` for a node, whose plain file is in the directory `plain`.
     fn leave(&self, host: &TestHost, our_unit: &str, plain_file: &str, package: &str) -> Output {
-        let page = std::fs::read_to_string(repo_path("docs/leaving.md")).unwrap();
-        let script = page.split("```").find_map(|block| block.strip_prefix("sh\n#!/bin/sh")).unwrap();
-        host.write("/root/leave.sh", script);
+        host.write("/root/leave.sh", include_str!("../../../examples/scripts/leave.sh"));
         host.write(
             "/root/plain",
             &std::fs::read_to_string(self.dir.path().join("plain").join(plain_file)).unwrap(),
@@ -188,19 +186,23 @@ fn set_up_sentinels(team: &Team) {
     }
 }
 
+/// The first steps of the takeover in docs/import.md, with the command that is printed there.
 fn import_files(team: &Team) {
     let mut files = Vec::new();
     for host in team.hosts() {
         for name in ["redis.conf", "sentinel.conf"] {
-            let path = format!("{}/{name}", host.name);
+            let path = format!("hosts/{}/{name}", host.name);
             let text = host.run(&format!("cat /etc/redis/{name}"));
             write(&team.dir.path().join(&path), text.as_bytes(), 0o600);
             files.push(path);
         }
     }
-    let import = format!("import {} --version=7.0 -o shop.toml --secrets=secrets.env", files.join(" "));
-    assert_eq!(team.run(&import).code, Some(0));
-    team.edit_spec(|text| text.replace("platform = \"files\"\n", ""));
+    let mut lines = include_str!("../../../docs/import.md").lines();
+    let options =
+        lines.find_map(|line| line.trim().strip_prefix("cachewright import hosts/*/*.conf ")).unwrap();
+    assert_eq!(team.run(&format!("import {} {options}", files.join(" "))).code, Some(0));
+    team.edit_spec(|text| text.replace("platform = \"files\"", "platform = \"hosts\""));
+    assert_eq!(team.run("check shop.toml").code, Some(0));
 }
 
 #[test]

@@ -75,15 +75,16 @@ fn gate_sentinels_get_a_new_password_and_keep_their_quorum() {
 #[test]
 #[ignore = "needs servers: run scripts/test --gate"]
 fn gate_the_documented_commands_give_running_sentinels_their_own_login() {
-    let page = std::fs::read_to_string(repo_path("docs/secrets.md")).unwrap();
-    let script = page.split("```").find_map(|block| block.strip_prefix("sh\n(")).unwrap();
     for server in [Servers::get(Engine::Redis, "6.2"), newest(Engine::Redis)] {
         let site = start(server, ONE_LOGIN);
         let addresses = site.addresses(SENTINELS);
         let hosts: Vec<&str> = addresses.values().map(|address| address.trim_end_matches(":26379")).collect();
         let path = format!("{}:/usr/bin:/bin", server.binary.parent().unwrap().display());
         let mut shell = Command::new("sh");
-        shell.args(["-c", &format!("({script}")]).env("PATH", path).env("SENTINELS", hosts.join(" "));
+        shell
+            .arg(repo_path("examples/scripts/sentinel-logins.sh"))
+            .env("PATH", path)
+            .env("SENTINELS", hosts.join(" "));
         shell.env("SENTINEL_CLIENT_PASSWORD", site.access("default", "CLIENT").password);
         run_successfully(shell.env("SENTINEL_PASSWORD", site.access("sentinel", "SENTINEL_1").password));
 

@@ -1,4 +1,4 @@
-//! Drift only sends the commands listed in docs/drift-reference.md: a proxy between drift and a server records every command.
+//! Drift only sends the commands listed in docs/drift.md: a proxy between drift and a server records every command.
 //!
 //! In these tests, the password `{ env = "NAME" }` has the value `secret-of-env:NAME`.
 
@@ -157,7 +157,7 @@ fn memcached_only_gets_its_commands() {
     }
 }
 
-/// Whether docs/drift-reference.md lists the command for servers.
+/// Whether docs/drift.md lists the command for servers.
 fn is_documented_command(words: &[String]) -> bool {
     let fixed =
         [Request::Info, Request::ConfigGetAll, Request::AclList, Request::ClusterNodes, Request::ClusterInfo];

@@ -592,7 +592,7 @@ fn the_proxy_follows_a_new_container_and_a_renewed_certificate_as_root() {
     assert!(identity.starts_with(&std::fs::read_to_string(path("cert")).unwrap()));
 }
 
-/// Follows docs/moving-in.md from a service of the same project into a container that saves nothing, and so must never
+/// Follows docs/import.md from a service of the same project into a container that saves nothing, and so must never
 /// be replaced.
 #[test]
 #[ignore = "needs Docker: run scripts/test --faults"]

@@ -276,7 +276,7 @@ fn a_roll_out_after_a_failover_loses_no_write() {
                 "{as_admin}"
             );
             assert!(
-                report.contains("secrets#rotating-passwords") && !report.contains("SENTINEL SET"),
+                report.contains("secrets#rotate-a-password") && !report.contains("SENTINEL SET"),
                 "{report}"
             );
             return;

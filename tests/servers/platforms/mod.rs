@@ -55,11 +55,10 @@ fn render_example(dir: &Path, platform: &str) {
     render(dir, repo_path(&format!("examples/platforms/{platform}.toml")).to_str().unwrap());
 }
 
-/// The spec in the README whose block has this text.
-fn readme_spec(text: &str) -> String {
-    let readme = std::fs::read_to_string(repo_path("README.md")).unwrap();
-    let mut blocks = readme.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap());
-    blocks.find(|block| block.contains(text)).unwrap().to_owned()
+/// The first spec on a page of the documentation.
+fn documented_spec(page: &str) -> String {
+    let text = std::fs::read_to_string(repo_path(page)).unwrap();
+    text.split("```").find_map(|block| block.strip_prefix("toml\n")).unwrap().to_owned()
 }
 
 /// Replaces the official image from this repository in a rendered file.

@@ -1,4 +1,4 @@
-//! Follows docs/moving-in.md with plain files and on hosts: a deployment replicates from someone else's primary, and takes
+//! Follows docs/import.md with plain files and on hosts: a deployment replicates from someone else's primary, and takes
 //! over from it while a client writes. `compose.rs` and `kubernetes/moving_data.rs` do the same in containers.
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Follows the instructions in docs/rollout.md and docs/secrets.md on real servers.
+//! Follows the instructions in docs/files.md, docs/reboots.md and docs/secrets.md on real servers.
 
 mod empty_primary;
 mod replication;

@@ -5,7 +5,6 @@
 //! that it must have.
 
 use cachewright_test_servers::files::repo_path;
-use cachewright_test_servers::tools::tool_path;
 use serde_json::Value;
 
 use crate::support::team::Team;
@@ -152,27 +151,4 @@ fn the_scheduled_job_finds_drift_and_environments_of_one_name_stay_apart() {
     team.run("sed -i s/volatile-lru/volatile-lfu/ ~/ci/base.toml", 0);
     run_drift_jobs(&team, "prod", 1);
     assert!(team.run("cachewright down ~/ci/prod.toml", 0).starts_with("stopped 6 servers"));
-}
-
-/// The first fenced code block in this language.
-fn code_block<'m>(markdown: &'m str, language: &str) -> &'m str {
-    let (_, from_block) = markdown.split_once(&format!("```{language}\n")).unwrap();
-    from_block.split("```").next().unwrap()
-}
-
-#[test]
-#[ignore = "needs servers: run scripts/test"]
-fn an_application_is_tested_as_the_docs_say() {
-    let team = Team::new();
-    let page = include_str!("../../../docs/keyspaces.md");
-    let (_, section) = page.split_once("## Test your application").unwrap();
-    team.write("test_sessions.py", code_block(section, "python"));
-    team.write("keyspace", code_block(section, "toml"));
-    team.run(r#"cat keyspace >>base.toml; sed -i 's/^web = {/& keyspaces = ["session"],/' base.toml"#, 0);
-    // The package is that of production.
-    team.run("cachewright render prod.toml -o out; cp -R out/clients/python/web .", 0);
-    team.run(
-        &format!("PATH='{}':$PATH\n{}", tool_path("python/bin").display(), code_block(section, "sh")),
-        0,
-    );
 }

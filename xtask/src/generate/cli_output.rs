@@ -1,97 +1,92 @@
-//! Pictures and examples that show the real output of a command.
+//! The pages and pictures that are made from the real output of a command.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
 use std::fs;
-use std::ops::Range;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
 use super::GeneratedFile;
-use crate::{CLI_NAME, read, repo_path};
+use crate::{CLI_NAME, repo_path};
 
-const EXIT_CLEAN: i32 = 0;
-const EXIT_FINDINGS: i32 = 1;
-
-pub(super) fn generate() -> Result<[GeneratedFile; 4]> {
-    Ok([graph_picture()?, json_example()?, upgrade_example()?, command_reference()?])
+pub(super) fn generate() -> Result<[GeneratedFile; 2]> {
+    Ok([graph_picture()?, command_reference()?])
 }
 
-/// docs/commands.md: the `--help` of every command.
+/// An option that this many commands have is described only once.
+const MIN_SHARING_COMMANDS: usize = 3;
+/// In `--help`, the description of an option or argument is indented at least this far.
+const DESCRIPTION_INDENT: &str = "        ";
+
+/// docs/commands.md: the `--help` of every command, without its examples.
 fn command_reference() -> Result<GeneratedFile> {
     let dir = tempfile::tempdir()?;
     // The names of the commands come from their manual pages, `cachewright-NAME.1`.
-    run_cli(dir.path(), "man -o .", EXIT_CLEAN)?;
-    let mut sections = BTreeSet::new();
+    run_cli(dir.path(), "man -o .")?;
+    let mut commands = BTreeMap::new();
     for page in fs::read_dir(&dir)? {
         let file_name = page?.file_name().to_string_lossy().into_owned();
         if let Some(name) = file_name.trim_end_matches(".1").strip_prefix("cachewright-") {
-            let help = output_as_code_block(dir.path(), &format!("{name} --help"))?;
-            sections.insert(format!("\n## {name}\n\n{help}"));
+            commands.insert(name.to_owned(), help_entries(&run_cli(dir.path(), &format!("{name} --help"))?));
         }
     }
-    let overview = output_as_code_block(dir.path(), "--help")?;
-    let sections = describe_shared_options_once(&String::from_iter(sections));
-    GeneratedFile::below_marker("docs/commands.md", &(overview + &sections))
-}
-
-/// Moves the descriptions that several commands share to a last section. The commands keep the option's name.
-fn describe_shared_options_once(sections: &str) -> String {
-    const MIN_COMMANDS: usize = 3;
-    let paragraphs: Vec<&str> = sections.split("\n\n").collect();
-    let mut kept = Vec::new();
     let mut shared = BTreeSet::new();
-    for &paragraph in &paragraphs {
-        let name = paragraph.lines().next().unwrap_or_default();
-        // The last option of a command may have the end of the code block in its paragraph.
-        let is_option = name.trim_start().starts_with('-') && !paragraph.contains("```");
-        if is_option && paragraphs.iter().filter(|other| **other == paragraph).count() >= MIN_COMMANDS {
-            kept.push(name);
-            shared.insert(paragraph);
-        } else {
-            kept.push(paragraph);
+    for entry in commands.values().flatten().filter(|entry| option_name(entry).is_some()) {
+        if commands.values().filter(|entries| entries.contains(entry)).count() >= MIN_SHARING_COMMANDS {
+            shared.insert(entry.as_str());
         }
     }
-    let shared = Vec::from_iter(shared).join("\n\n");
-    format!("{}\n## Shared options\n\n```text\n{shared}\n```\n", kept.join("\n\n"))
+
+    let mut page = String::new();
+    for (name, entries) in &commands {
+        let (common, own): (Vec<&str>, Vec<&str>) =
+            entries.iter().map(String::as_str).partition(|entry| shared.contains(entry));
+        let names: Vec<String> =
+            common.into_iter().filter_map(option_name).map(|name| format!("`{name}`")).collect();
+        writeln!(
+            page,
+            "## {name}\n\n```text\n{}```\n\nShared options: {}.\n",
+            own.concat(),
+            names.join(", ")
+        )?;
+    }
+    writeln!(page, "## Shared options\n\n```text\n{}```", String::from_iter(shared))?;
+    GeneratedFile::below_marker("docs/commands.md", &page)
 }
 
-/// What a successful command prints, as a Markdown code block without trailing spaces.
-fn output_as_code_block(dir: &Path, args: &str) -> Result<String> {
-    let text = run_cli(dir, args, EXIT_CLEAN)?;
-    let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
-    Ok(format!("```text\n{}\n```\n", lines.join("\n")))
+/// Splits a help text into its lines of prose, and its options and arguments with their descriptions. Leaves out empty
+/// lines, headings such as `Options:`, and the examples.
+fn help_entries(help: &str) -> Vec<String> {
+    let mut entries: Vec<String> = Vec::new();
+    for line in help.lines().map(str::trim_end).take_while(|line| *line != "Examples:") {
+        let is_heading = line.ends_with(':') && !line.contains(' ');
+        if line.is_empty() || is_heading {
+            continue;
+        }
+        match entries.last_mut() {
+            Some(entry) if line.starts_with(DESCRIPTION_INDENT) => entry.extend([line, "\n"]),
+            _ => entries.push(format!("{line}\n")),
+        }
+    }
+    entries
+}
+
+/// The long name of the option that an entry of [`help_entries`] describes. `None` for other entries.
+fn option_name(entry: &str) -> Option<&str> {
+    let first_line = entry.strip_prefix("  ")?.lines().next()?;
+    first_line.split([' ', '.', '[']).find(|word| word.starts_with("--"))
 }
 
 fn graph_picture() -> Result<GeneratedFile> {
-    let svg = run_cli(&repo_path("examples/shop"), "graph production.toml --format svg", EXIT_CLEAN)?;
+    let svg = run_cli(&repo_path("examples/shop"), "graph production.toml --format svg")?;
     Ok(GeneratedFile::new("docs/picture/graph.svg", svg))
 }
 
-/// Checks the page's TOML block, and puts the result into its JSON block.
-fn json_example() -> Result<GeneratedFile> {
-    let path = "docs/json.md";
-    let mut page = read(path)?;
-    let dir = tempfile::tempdir()?;
-    fs::create_dir(dir.path().join("prod"))?;
-    fs::write(dir.path().join("prod/shop.toml"), &page[code_block(&page, "toml").context(path)?])?;
-    let json = run_cli(dir.path(), "check --format json prod/shop.toml", EXIT_FINDINGS)?;
-    page.replace_range(code_block(&page, "json").context(path)?, &json);
-    Ok(GeneratedFile::new(path, page))
-}
-
-fn upgrade_example() -> Result<GeneratedFile> {
-    let path = "docs/upgrade.md";
-    let mut page = read(path)?;
-    let plan = run_cli(&repo_path("xtask/data/upgrade"), "upgrade shop.toml --to 8.12", EXIT_FINDINGS)?;
-    page.replace_range(code_block(&page, "text").context(path)?, &plan);
-    Ok(GeneratedFile::new(path, page))
-}
-
-/// Runs cachewright, which must exit with `exit_code`, and returns its standard output. `args` are separated by spaces.
-fn run_cli(dir: &Path, args: &str, exit_code: i32) -> Result<String> {
+/// Runs cachewright, which must succeed, and returns its standard output. `args` are separated by spaces.
+fn run_cli(dir: &Path, args: &str) -> Result<String> {
     // xtask acts as cachewright when it is started under that name: see `main`.
     let output = Command::new(std::env::current_exe()?)
         .arg0(CLI_NAME)
@@ -101,18 +96,6 @@ fn run_cli(dir: &Path, args: &str, exit_code: i32) -> Result<String> {
         .output()?;
     let stdout = String::from_utf8(output.stdout)?;
     let stderr = String::from_utf8(output.stderr)?;
-    ensure!(
-        output.status.code() == Some(exit_code),
-        "`{CLI_NAME} {args}` should exit with {exit_code} ({})\n{stdout}{stderr}",
-        output.status
-    );
+    ensure!(output.status.success(), "`{CLI_NAME} {args}` failed ({})\n{stdout}{stderr}", output.status);
     Ok(stdout)
-}
-
-/// The byte range of the content of the first fenced code block in `language`.
-fn code_block(page: &str, language: &str) -> Result<Range<usize>> {
-    let fence = format!("```{language}\n");
-    let start = page.find(&fence).with_context(|| format!("no `{language}` code block"))? + fence.len();
-    let length = page[start..].find("```\n").context("unclosed code block")?;
-    Ok(start..start + length)
 }

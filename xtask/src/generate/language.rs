@@ -11,6 +11,9 @@ use cachewright_model::spec::shape::{
 };
 use cachewright_model::spec::{EXTENDS, Spec, UNSET};
 
+/// A longer list of the places of a table does not help, and each of those places links to the table.
+const MAX_LISTED_PATHS: usize = 3;
+
 pub(super) fn markdown() -> String {
     let mut page = String::new();
     let outline = Outline::collect();
@@ -19,7 +22,11 @@ pub(super) fn markdown() -> String {
     for scalar in &outline.scalars {
         let _ = writeln!(page, "| {} | {} |", scalar.name, escape_cell(&join_doc_lines(scalar.doc)));
     }
-    let _ = writeln!(page, "\n## Tables\n\nKeys in bold are required, in one of the layers.");
+    let _ = writeln!(
+        page,
+        "\n## Tables\n\nKeys in bold are required, in one of the layers. `valkey.NAME` has the same keys as `redis.NAME`."
+    );
+    let mut explained = Vec::new();
     for section in &outline.sections {
         let _ = writeln!(page, "\n### {}\n\n{}", heading(section.record), section.introduction());
         if section.kind == SectionKind::Profile {
@@ -35,7 +42,7 @@ pub(super) fn markdown() -> String {
                 page,
                 "| {key} | {} | {} |",
                 escape_cell(&field_type(field)),
-                escape_cell(&description(field))
+                escape_cell(&description(field, &mut explained))
             );
         }
     }
@@ -67,8 +74,9 @@ enum SectionKind {
 impl Section {
     fn introduction(&self) -> String {
         let mut text = join_doc_lines(self.record.doc);
-        if !self.paths.is_empty() {
-            let paths: Vec<String> = self.paths.iter().map(|path| format!("`{path}`")).collect();
+        let paths = self.paths.iter().filter(|path| !path.starts_with("valkey."));
+        let paths: Vec<String> = paths.map(|path| format!("`{path}`")).collect();
+        if (1..=MAX_LISTED_PATHS).contains(&paths.len()) {
             let _ = write!(text, " It is at {}.", paths.join(", "));
         }
         match self.kind {
@@ -215,10 +223,14 @@ fn enum_values(words: &Keywords) -> String {
     words.keywords.iter().map(|(word, _)| format!("`\"{word}\"`")).collect::<Vec<_>>().join(", ")
 }
 
-/// The description of a key, followed by that of each enum value.
-fn description(field: &Field) -> String {
+/// The description of a key, followed by that of each enum value, unless an earlier key has the same values.
+/// `explained` has the values of those keys.
+fn description(field: &Field, explained: &mut Vec<&'static [(&'static str, &'static str)]>) -> String {
     let mut text = join_doc_lines(field.doc);
-    if let Shape::Keywords(words) = (field.shape)() {
+    if let Shape::Keywords(words) = (field.shape)()
+        && !explained.contains(&words.keywords)
+    {
+        explained.push(words.keywords);
         for (word, doc) in words.keywords {
             let _ = write!(text, "<br>`{word}`: {}", join_doc_lines(doc));
         }

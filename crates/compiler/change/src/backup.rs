@@ -13,7 +13,7 @@ use crate::{Action, Change, ChangeClass, ComparedValue, Hazard, Risk, Severity, 
 const LOOK_AT_JOB: &str =
     "read the log of the backup job: see `cachewright explain backup#when-a-backup-fails`";
 const FINISH_RESTORE: &str =
-    "unless the restore is still running, finish it: see `cachewright explain restore#if-it-stops`";
+    "unless the restore is still running, finish it: see `cachewright explain backup#if-a-restore-stops`";
 
 /// The risk of replacing the `old` policies with a new one, or with none. Each host that makes backups has its own old one.
 pub fn hazard(old: &[&BackupPolicy], new: Option<&BackupPolicy>) -> Option<Hazard> {

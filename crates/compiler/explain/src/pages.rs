@@ -15,16 +15,31 @@ macro_rules! pages {
 }
 pub(crate) use pages;
 
-/// The name and text of each guide. The macro includes `docs/NAME.md`; the empty string selects no subdirectory.
+/// The name and text of each guide, in the order of reading. The macro includes `docs/NAME.md`; the empty string selects no subdirectory.
 const GUIDES: &[(&str, &str)] = pages! { "":
-    "analyze" "apply" "apply-reference" "backup" "check" "cluster" "commands" "connect" "defaults" "diff" "drift" "drift-reference" "editor" "eviction" "files" "fleets" "guide" "hit-rate" "hosts" "import" "install"
-    "integrations" "json" "keyspaces" "language" "leaving" "leaving-bitnami" "libraries" "limits" "memcached" "memory" "modules" "moving-in" "performance" "platforms" "restore" "rollout" "secrets"
-    "templates" "tls" "tutorial" "upgrade" "versions"
+    "tutorial" "basics" "production" "check" "diff" "import" "files" "fleets" "apply" "platforms" "drift" "monitoring" "secrets"
+    "tls" "backup" "upgrade" "memcached" "connect" "keyspaces" "templates" "language" "commands" "reboots" "json" "performance"
 };
 
 /// Words that people look up, and the sections that cover them.
-const ALIASES: [(&str, &str); 4] = [
+const ALIASES: &[(&str, &str)] = &[
+    ("analyze", "monitoring"),
     ("ansible", "files"),
+    ("cluster", "apply#grow-or-shrink-a-cluster"),
+    ("defaults", "language#safe-defaults"),
+    ("editor", "language#set-up-an-editor"),
+    ("eviction", "language#eviction"),
+    ("exit-codes", "basics#exit-codes"),
+    ("glossary", "basics#glossary"),
+    ("install", "tutorial#install"),
+    ("libraries", "connect#permissions"),
+    ("limits", "check#limits"),
+    ("lints", "basics#lints"),
+    ("logins", "basics#logins"),
+    ("memory", "keyspaces#what-will-fit"),
+    ("modules", "language#modules"),
+    ("restore", "backup#restore"),
+    ("risks", "apply#risks"),
     ("spec", "language"),
     ("topology", "language#hosts-and-topologies"),
     ("vault", "secrets#from-a-vault"),
@@ -34,12 +49,15 @@ const ALIASES: [(&str, &str); 4] = [
 const TITLE_LINE: usize = 0;
 const SUMMARY_LINE: usize = 2;
 
-/// Tables of all pages. `width` is that of the terminal.
+/// Tables of all pages, starting with the manual. `width` is that of the terminal.
 pub(crate) fn list(width: Option<usize>) -> String {
+    let mut guides = page_table(["TOPIC", "TITLE"], GUIDES, TITLE_LINE);
+    for (word, section) in ALIASES {
+        guides.row([*word, &format!("see {section}")]);
+    }
     let errors = page_table(["ERROR", "MEANING"], errors::PAGES, SUMMARY_LINE).render(width);
-    let guides = page_table(["TOPIC", "TITLE"], GUIDES, TITLE_LINE).render(width);
     let settings = "For the settings of a server, add `--engine ENGINE` or `--version VERSION`.\n";
-    [&rule_table().render(width), &errors, &guides, settings].join("\n")
+    [&guides.render(width), &rule_table().render(width), &errors, settings].join("\n")
 }
 
 /// A table with the name of each page, and the text of its line with the index `line`.
@@ -56,13 +74,14 @@ fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
     Rule::all().map(|rule| (rule.name, rule.page)).chain([GUIDES, errors::PAGES].concat())
 }
 
+/// Every topic that [`by_name`] finds without a `#SECTION`.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
-    all().map(|(name, _)| name)
+    all().chain(ALIASES.iter().copied()).map(|(name, _)| name)
 }
 
 /// The page `NAME`, or the section `NAME#SECTION`, as Markdown.
 pub(crate) fn by_name(topic: &str) -> Result<Option<String>, LookupError> {
-    let alias = ALIASES.iter().find(|(word, _)| word.eq_ignore_ascii_case(topic));
+    let alias = ALIASES.iter().find(|(word, _)| word.eq_ignore_ascii_case(&topic.replace(' ', "-")));
     let topic = alias.map_or(topic, |(_, section)| section);
     let (name, anchor) = match topic.split_once('#') {
         Some((name, anchor)) => (name, Some(anchor)),
@@ -72,8 +91,11 @@ pub(crate) fn by_name(topic: &str) -> Result<Option<String>, LookupError> {
         return Ok(None);
     };
     let text = match anchor {
-        Some(anchor) => section(page, anchor)
-            .ok_or_else(|| LookupError::NoSection { page: name, anchor: anchor.to_owned() })?,
+        Some(anchor) => section(page, anchor).ok_or_else(|| {
+            let headings = lines_with_levels(page).filter(|(_, level)| level.is_some());
+            let sections = headings.map(|(heading, _)| to_anchor(heading)).collect();
+            LookupError::NoSection { page: name, anchor: anchor.to_owned(), sections }
+        })?,
         None => page.to_owned(),
     };
     Ok(Some(links_as_commands(&text, name)))
@@ -94,16 +116,20 @@ pub(crate) fn by_message(message: &str) -> Option<String> {
     Some(text)
 }
 
-/// The heading with this anchor and its text, up to the next heading of the same or a higher level.
-fn section(page: &str, anchor: &str) -> Option<String> {
+/// Each line of a page with its heading level, or `None` if it is no heading.
+fn lines_with_levels(page: &str) -> impl Iterator<Item = (&str, Option<usize>)> {
     let mut in_code = false;
-    // Each line with its heading level, or `None` if it is no heading.
-    let mut lines = page.split_inclusive('\n').map(|line| {
+    page.split_inclusive('\n').map(move |line| {
         in_code ^= line.starts_with("```");
         // In a code block, `#` starts a comment.
         let level = line.len() - line.trim_start_matches('#').len();
         (line, if level > 0 && !in_code { Some(level) } else { None })
-    });
+    })
+}
+
+/// The heading with this anchor and its text, up to the next heading of the same or a higher level.
+fn section(page: &str, anchor: &str) -> Option<String> {
+    let mut lines = lines_with_levels(page);
     let (heading, level) = lines.find(|(line, level)| level.is_some() && to_anchor(line) == anchor)?;
     let body = lines.take_while(|(_, other)| other.is_none() || *other > level).map(|(line, _)| line);
     Some(std::iter::once(heading).chain(body).collect())
@@ -147,9 +173,18 @@ mod tests {
 
     #[test]
     fn a_section_ends_at_the_next_one() {
-        let text = by_name("drift#through-a-bastion---via").unwrap().unwrap();
-        assert!(text.starts_with("## Through a bastion") && text.contains("# the spec's address"), "{text}");
-        assert!(!text.contains("## Accept known drift"), "{text}");
+        let text = by_name("import#write-the-spec").unwrap().unwrap();
+        assert!(text.starts_with("## Write the spec") && text.contains("\n# redis.conf\n"), "{text}");
+        assert!(text.contains("### From running servers") && !text.contains("## Take over"), "{text}");
+    }
+
+    #[test]
+    fn an_unknown_section_lists_the_known_ones() {
+        let error = by_name("drift#logging-in").unwrap_err().to_string();
+        assert!(
+            error.starts_with("`drift` has no section `logging-in`; it has find-drift, severities, "),
+            "{error}"
+        );
     }
 
     #[test]

@@ -27,8 +27,8 @@ pub enum LookupError {
         nearest::list(.0)
     )]
     UnknownMessage(Vec<&'static str>),
-    #[error("`{page}` has no section `{anchor}`")]
-    NoSection { page: &'static str, anchor: String },
+    #[error("`{page}` has no section `{anchor}`; it has {}", .sections.join(", "))]
+    NoSection { page: &'static str, anchor: String, sections: Vec<String> },
     #[error("cachewright does not know version {versions}; it knows {}", catalog::supported_versions(.engines))]
     UnknownVersion { versions: VersionRange, engines: Vec<Engine> },
     #[error(
@@ -96,7 +96,7 @@ mod tests {
     #[test]
     fn a_page_with_the_name_of_a_command_leads_to_it() {
         let guide = text("cluster", None);
-        assert!(guide.starts_with("# "), "{guide}");
+        assert!(guide.starts_with("## Grow"), "{guide}");
         assert!(guide.ends_with("run `cachewright explain cluster --engine redis`.\n"), "{guide}");
         assert!(text("cluster", Some(Engine::Redis)).starts_with("cluster"));
     }
@@ -150,12 +150,15 @@ mod tests {
     #[test]
     fn messages_and_pages_refer_only_to_topics_that_exist() {
         let mut texts: Vec<String> = pages::names().map(|name| text(name, None)).collect();
+        // A string literal or a doc comment can go on in the next line.
+        let continuation = Regex::new(r"(?-u)\\\n *|\n *///").unwrap();
         for pattern in ["src/**/*.rs", "crates/*/*/src/**/*.rs", "templates/**/*.*", "schemas/*.toml"] {
             for path in glob::glob(&format!("{}/../../../{pattern}", env!("CARGO_MANIFEST_DIR"))).unwrap() {
-                texts.extend(std::fs::read_to_string(path.unwrap()));
+                let text = std::fs::read_to_string(path.unwrap());
+                texts.extend(text.map(|text| continuation.replace_all(&text, "").into_owned()));
             }
         }
-        let reference = Regex::new(r"(?-u)cachewright explain ([a-z][\w#-]+)`").unwrap();
+        let reference = Regex::new(r"(?-u)cachewright explain ([a-z][\w#-]+)[`'\x22]").unwrap();
         for found in texts.iter().flat_map(|text| reference.captures_iter(text)) {
             let topic = &found[1];
             let scopes = VersionFilter::default().scopes().unwrap();

@@ -5,7 +5,7 @@
 //! - Other paths on the command line are used as given, unless they pass through a symlink in the checkout.
 //! - [`write_atomic`] replaces a file, and [`LocalSecrets`] looks up the values of secrets.
 //!
-//! docs/secrets.md describes the guarantees.
+//! SECURITY.md describes the guarantees.
 
 mod content;
 mod gitignore;

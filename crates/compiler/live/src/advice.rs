@@ -66,7 +66,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
             "check that the server is running and that this machine can reach its port. To connect through a tunnel or to Compose, use `--via`"
         }
         Error::Ssh(_) | Error::ForwardingRefused { .. } => {
-            "the server itself may be healthy: see `cachewright explain drift#through-a-bastion---via`"
+            "the server itself may be healthy: see `cachewright explain basics#through-a-bastion`"
         }
         Error::Timeout => {
             "the server may hang or be running a long command, or the network may drop its replies. To wait longer, use `--timeout`"
@@ -105,7 +105,7 @@ fn next_step(error: &Error, connection: &ConnectionDetails) -> String {
         }
         Error::ConnectionRejected(_) => "all `maxclients` connections are in use: close some",
         Error::Unsupported(_) => {
-            "check this server by hand; see `cachewright explain drift-reference#what-drift-cannot-see`"
+            "check this server by hand; see `cachewright explain drift#what-drift-cannot-see`"
         }
         Error::NoEndpoint(platform) => platform.advice().without_endpoint.as_deref().unwrap_or("add it"),
         Error::Service(_) => "see `cachewright explain platforms#managed-services`",
@@ -141,7 +141,7 @@ fn login_advice(error: &Error, login: Option<&LoginSource>) -> String {
     };
     if matches!(error, Error::NoPerm(_)) {
         return format!(
-            "{user} lacks the ACL permissions that cachewright needs: see `cachewright explain drift#logging-in`"
+            "{user} lacks the ACL permissions that cachewright needs: see `cachewright explain basics#logins`"
         );
     }
     let tried = match password {

@@ -21,8 +21,8 @@ pub struct Refusal {
     pub arguments: Vec<Vec<u8>>,
 }
 
-/// Spreads commands over some connections to one server, so they may run in any order. TCP and ssh limit what is on its
-/// way in one connection, which on a long link is less than a server can take.
+/// Spreads commands over several connections to one server, so the commands may run in any order. TCP and ssh limit the
+/// unacknowledged bytes of each connection. With a high latency, one connection therefore cannot keep a server busy.
 pub struct BulkWriter {
     clients: Vec<RedisClient>,
     /// The command's name for the log, and the name that `rename-command` gives it.

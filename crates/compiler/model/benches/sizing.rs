@@ -1,5 +1,5 @@
 //! How close the memory estimates are. Writes random keyspaces to every test server, and prints a table and
-//! each estimate that is off by more than 5%. It takes ten minutes. docs/memory.md sums up the table.
+//! each estimate that is off by more than 5%. It takes ten minutes. docs/performance.md sums up the table.
 //!
 //!     scripts/fetch && SEED=1 cargo bench --bench sizing
 

@@ -15,7 +15,7 @@
 //! - **All files or none.** Only [`output_dir`] does I/O. It stages the output and then moves it into place, and only replaces
 //!   or removes files that a manifest lists.
 //! - **A file runs as declared, or refuses to start.** See `incomplete`.
-//! - **Servers run on a working file**, a copy that `start.sh` makes and the server rewrites. See `docs/rollout.md`. Plain
+//! - **Servers run on a working file**, a copy that `start.sh` makes and the server rewrites. See `docs/reboots.md`. Plain
 //!   files have no `start.sh`, so they contain the users and the first role themselves.
 //! - **Secrets are references**, unless [`RenderOptions::secrets`] has a source. Even then, only files for hosts get
 //!   their values. See `docs/secrets.md`.

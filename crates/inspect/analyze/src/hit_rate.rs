@@ -1,4 +1,7 @@
-//! Predicts the hit rate with more or less memory. docs/hit-rate.md explains the method.
+//! Predicts the hit rate with more or less memory.
+//!
+//! One sample of the keys' idle times predicts the misses of a smaller cache, and is only a guess for a larger one. With `--for`,
+//! the same keys are watched over time, and their reads are replayed into simulated caches of other sizes, and into one with LFU.
 //!
 //! [`LruCache::new`] checks that the method applies to a primary. If its keys were sampled for long enough, the
 //! samples are replayed against simulated caches of other sizes. Otherwise the hit rate is extrapolated from the idle

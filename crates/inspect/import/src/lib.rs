@@ -59,7 +59,7 @@ use crate::to_spec::{ImportedInstance, build_skeleton};
 const PLAIN_FILES_STEP: &str = "The spec renders plain files, for your own tool to install.\n\
     To let `apply` install and restart the servers, change its `platform` line to `platform = \"hosts\"`.\n";
 
-const MOVE_IN_STEP: &str = "The new servers start empty. To move your data and your clients to them, see `cachewright explain moving-in`.\n";
+const MOVE_IN_STEP: &str = "The new servers start empty. To move your data and your clients to them, see `cachewright explain import#move-the-data-to-new-servers`.\n";
 
 /// Why no spec can be generated for the server in a file.
 #[derive(Debug, thiserror::Error)]

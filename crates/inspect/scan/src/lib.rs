@@ -55,7 +55,7 @@
 //! # Invariants
 //!
 //! - **A pull request is hostile input.** Every path that an input names goes through `confined`, and no
-//!   read error quotes a file. See docs/secrets.md.
+//!   read error quotes a file. See SECURITY.md.
 //! - **Text keeps its origin.** It is passed around as `MappedText`, a string with a source map. Each part has a span in
 //!   a real file and a `Provenance`: verbatim (a fix may edit it), derived, confidential (never printed) or unknown (a
 //!   placeholder). Converting it to a `String` loses both.

@@ -176,7 +176,7 @@ fn replica_of_change(previous: &Deployment, deployment: &Deployment) -> Option<C
         "cut over before you roll out the files: a server that becomes the primary in another way misses the last writes"
     };
     let action = Action::Manual(
-        "run `cachewright apply` with this spec: see `cachewright explain moving-in`".to_owned(),
+        "run `cachewright apply` with this spec: see `cachewright explain import#move-the-data-to-new-servers`".to_owned(),
     );
     Some(change.action(action).risky(Hazard::new([Risk::DataLoss], warning)))
 }

@@ -122,7 +122,7 @@ fn port(node: &AnyNode<'_>) -> u16 {
     node.node.port
 }
 
-/// Nothing changes live on a server that is replaced.
+/// Adjusts the changes of a node that a new server replaces. The new server starts with them, so none needs a command.
 pub(super) fn leave_to_new_server(node: &AnyNode<'_>, changes: &mut Vec<Change>) {
     // In a set or a cluster, the new server gets the keys from the old ones, whatever those have saved and where.
     if node.deployment.is_server() && !node.deployment.is_standalone() {

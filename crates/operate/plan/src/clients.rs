@@ -18,12 +18,12 @@ const SERVICE_STAYS: &str = "the Service still leads to the first pod, so its cl
 const NOT_SAVED: &str = "this leaves the files alone: install the new ones, or a restart undoes the change";
 const CUT_OVER: &str = "then point the clients to the new primary, stop the old one, and roll out the new files. A \
                         server that starts on an old plain file, or with old files and an empty disk, replaces its keys \
-                        with those of the old primary: see `cachewright explain moving-in`";
+                        with those of the old primary: see `cachewright explain import#move-the-data-to-new-servers`";
 const CLUSTER_MAP: &str = "the cluster map changes, so clients must refresh their topology. Lettuce 6 does not by \
                            default, and can keep failing: see `cachewright explain connect`";
 pub(super) const REMOVED_PASSWORD: &str = "this closes the user's connections, so that no one stays logged in with \
                                            the old password. Its clients must reconnect: see `cachewright explain \
-                                           secrets#rotating-passwords`";
+                                           secrets#rotate-a-password`";
 
 /// `group` is the state before its `steps`.
 pub(super) fn add_notes(group: &Group, goal: &Goal, steps: &mut [&mut Step]) {

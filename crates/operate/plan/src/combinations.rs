@@ -14,7 +14,7 @@ use super::work::RestartReason;
 use super::{Planner, Unpredictable};
 
 /// The pairs that one replicated deployment or cluster cannot get in one run, each in the order that we suggest.
-/// docs/apply-reference.md has the same table.
+/// docs/apply.md has the same table.
 const TWO_RUNS: [(ChangeKind, ChangeKind); 8] = [
     // The switch changes all servers at once, and stops all sentinels. It needs the units of the spec.
     (RemovedSentinels, Tls),

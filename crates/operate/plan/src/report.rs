@@ -342,7 +342,7 @@ pub fn markdown(steps: &[Step]) -> String {
     text
 }
 
-/// docs/apply-reference.md describes the fields.
+/// docs/json.md describes the fields.
 #[derive(Serialize)]
 pub struct StepJson<'a> {
     deployment: &'a str,

@@ -1,7 +1,7 @@
 //! The order of a plan. This file alone decides it: steps run in the order in which they are planned here.
 //!
 //! All groups finish a stage before any starts the next. So servers accept a new password before their replicas and
-//! sentinels send it, and refuse the old one only afterwards. docs/apply-reference.md has the same list for users.
+//! sentinels send it, and refuse the old one only afterwards.
 
 use strum::IntoEnumIterator;
 

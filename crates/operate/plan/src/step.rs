@@ -270,7 +270,7 @@ pub enum Blocker {
     #[error(
         "a server that exists cannot get another data directory, because it would start without its keys: keep the old \
          one with `data-dir`, and with another engine also keep `service.user`. For another disk or path, see \
-         `cachewright explain rollout#another-disk`"
+         `cachewright explain reboots#another-disk`"
     )]
     NewDataDir(Vec<String>),
     #[error("{0}")]
@@ -337,7 +337,7 @@ pub enum Blocker {
     UnmanagedProcess,
     #[error(
         "{0} uses the same data directory as this server, but on another port: follow `cachewright explain \
-         rollout#changing-addresses-or-ports`"
+         apply#change-a-port`"
     )]
     SharedDataDir(String),
     #[error(

@@ -173,7 +173,7 @@ impl RestoreError {
             }
             Self::Snapshot { error, .. } if error.is_unsupported() => {
                 "let a server load the backup, and restore from that server: see \
-                 `cachewright explain restore#restore-through-a-server`"
+                 `cachewright explain backup#restore-through-a-server`"
             }
             Self::Snapshot { error: ReadError::NotSnapshot, .. } => {
                 "if the file is compressed, unpack it first"

@@ -24,7 +24,7 @@ use super::{LocalError, LocalFleet};
 pub(super) const DIR: &str = "proxies";
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The rendered file has a kind of socket that only Linux knows.
+/// `None` outside Linux, because the rendered haproxy.cfg uses abstract Unix sockets, which only Linux has.
 pub(super) fn find_haproxy() -> Option<PathBuf> {
     if cfg!(target_os = "linux") { find_program("haproxy") } else { None }
 }

@@ -67,7 +67,7 @@ pub fn render(spec: &str) -> Vec<Artifact> {
     SpecFiles::default().with_file(path, spec.to_owned()).render(path)
 }
 
-/// Adds a copy of all scripts to the directory of each server, which is how docs/hosts.md says to install the files.
+/// Adds a copy of all scripts to the directory of each server, which is how docs/files.md says to install the files.
 pub fn with_installed_scripts(mut files: Vec<Artifact>) -> Vec<Artifact> {
     let mut copies = Vec::new();
     // A server's directory is recognized by its start.vars.

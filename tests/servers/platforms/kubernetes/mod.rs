@@ -5,9 +5,9 @@
 //! the same time. The number passed to [`in_cluster`] is how many volumes each node gets.
 
 mod cluster;
+mod manual;
 mod moving_data;
 mod proxy;
-mod readme;
 mod release;
 mod year;
 

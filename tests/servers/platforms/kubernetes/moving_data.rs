@@ -84,7 +84,7 @@ fn back_up_destroy_and_restore() {
     written.assert_on(route(), access());
 }
 
-/// Imports [`MANIFESTS`] while they run, and follows docs/moving-in.md. The client keeps the address of its Service.
+/// Imports [`MANIFESTS`] while they run, and follows docs/import.md. The client keeps the address of its Service.
 fn move_from_a_deployment() {
     let release = Release::new("moving");
     let dir = release.dir.path();
@@ -121,7 +121,7 @@ fn move_from_a_deployment() {
         "{}",
         run_inside(&release, &["apply", "--no-ssh", "--yes", "--accept=downtime", "--trust", &old])
     );
-    let page = std::fs::read_to_string(repo_path("docs/moving-in.md")).unwrap();
+    let page = std::fs::read_to_string(repo_path("docs/import.md")).unwrap();
     let patch = page.split("```").find_map(|block| block.strip_prefix("sh\nkubectl patch")).unwrap();
     let patch = patch.replace("OLD", "store --namespace moving").replace("sessions-0", "store-server-0");
     run_successfully(Command::new("sh").arg("-c").arg(format!("kubectl patch{patch}")));

@@ -1,4 +1,4 @@
-//! Puts a starter or a spec of the README on three test hosts.
+//! Puts a starter or an example on three test hosts.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -11,7 +11,7 @@ use cachewright_test_servers::tools::run_successfully;
 use regex::Regex;
 use tempfile::TempDir;
 
-use crate::platforms::{PASSWORD, readme_spec};
+use crate::platforms::{PASSWORD, documented_spec};
 use crate::support::cli::cachewright;
 use crate::support::hosts::{TestHost, TestHosts};
 
@@ -132,14 +132,19 @@ impl Fleet {
     }
 }
 
-/// Installs these directories of the plain files of a spec in the README, and runs the bootstrap.sh of the first.
-pub(super) fn readme_files(dirs: &[&str], server: &'static Server) -> Fleet {
-    readme_files_at(IP_ADDRESS, dirs, server)
+/// Installs these directories of the plain files of an example, and runs the bootstrap.sh of the first.
+/// `cache` is in the README's spec, and the others are in `examples/topologies.toml`.
+pub(super) fn example_files(dirs: &[&str], server: &'static Server) -> Fleet {
+    example_files_at(IP_ADDRESS, dirs, server)
 }
 
-pub(super) fn readme_files_at(address: AddressOf, dirs: &[&str], server: &'static Server) -> Fleet {
-    let spec = readme_spec(if dirs == ["cache"] { "[redis.cache]" } else { "# prod.toml" });
-    let mut fleet = Fleet::new(&format!("README {}", dirs[0]), server, &spec, address);
+pub(super) fn example_files_at(address: AddressOf, dirs: &[&str], server: &'static Server) -> Fleet {
+    let spec = if dirs == ["cache"] {
+        documented_spec("README.md")
+    } else {
+        include_str!("../../../../examples/topologies.toml").to_owned()
+    };
+    let mut fleet = Fleet::new(&format!("example {}", dirs[0]), server, &spec, address);
     run_successfully(fleet.cachewright().args(["render", "-o", "out"]));
     let out = fleet.dir.path().join("out");
     for (path, bytes) in tree(&out).iter().filter(|(path, _)| dirs.iter().any(|dir| path.starts_with(dir))) {

@@ -1,5 +1,5 @@
-//! Takes every starter, and the specs of the README, through crashes, power failures and network partitions. Only their
-//! addresses and the paths of their binaries are changed. The README's spec for pods is in `kubernetes/readme.rs`.
+//! Takes every starter, and two examples, through crashes, power failures and network partitions. Only their
+//! addresses and the paths of their binaries are changed. The manual's spec for pods is in `kubernetes/manual.rs`.
 
 mod faults;
 mod install;
@@ -7,7 +7,7 @@ mod install;
 use cachewright_test_servers::servers::{Engine, Servers};
 
 use self::faults::{Failover, Set};
-use self::install::{Fleet, cut_power, readme_files, readme_files_at};
+use self::install::{Fleet, cut_power, example_files, example_files_at};
 use super::PASSWORD;
 use crate::support::hosts::TestHost;
 
@@ -30,13 +30,13 @@ fn replicated_starter() {
     Set::new(&fleet, &[6379], Failover::Manual, ("app", "catalog:")).survive_all_faults();
 }
 
-fn readme_sentinels() {
-    let fleet = readme_files(&["sessions", "sentinels-main"], Servers::get_or_newer(Engine::Redis, "8.2"));
+fn example_sentinels() {
+    let fleet = example_files(&["sessions", "sentinels-main"], Servers::get_or_newer(Engine::Redis, "8.2"));
     Set::new(&fleet, &[6379], Failover::Sentinel("mymaster"), ("web", "session:")).survive_all_faults();
 }
 
-fn readme_cluster() {
-    let fleet = readme_files(&["catalog"], Servers::get(Engine::Valkey, "9.0"));
+fn example_cluster() {
+    let fleet = example_files(&["catalog"], Servers::get(Engine::Valkey, "9.0"));
     Set::new(&fleet, &[7000, 7001], Failover::Cluster, ("shop", "catalog:")).survive_all_faults();
 }
 
@@ -80,13 +80,13 @@ fn caches() {
         &|| assert_no_old_value(&Fleet::from_starter("standalone", server), "redis-sessions-6379", &login),
         &|| {
             assert_no_old_value(
-                &readme_files(&["cache"], Servers::get(Engine::Redis, "7.4")),
+                &example_files(&["cache"], Servers::get(Engine::Redis, "7.4")),
                 "cache-6379",
                 "",
             );
         },
         &|| assert_memcached_needs_its_login(&Fleet::from_starter("memcached", server)),
-        &|| assert_memcached_needs_its_login(&readme_files(&["pages"], server)),
+        &|| assert_memcached_needs_its_login(&example_files(&["pages"], server)),
     ];
     // A thread can only use the DNS server of one fleet.
     for check in checks {
@@ -96,11 +96,11 @@ fn caches() {
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
-fn every_starter_and_the_readme_lose_little_in_any_fault_as_root() {
+fn every_starter_and_example_loses_little_in_any_fault_as_root() {
     std::thread::scope(|scope| {
         scope.spawn(|| sentinel_starter("sentinel", Engine::Redis, "7.2"));
-        scope.spawn(readme_sentinels);
-        scope.spawn(readme_cluster);
+        scope.spawn(example_sentinels);
+        scope.spawn(example_cluster);
         scope.spawn(caches);
         scope.spawn(|| sentinel_starter("valkey", Engine::Valkey, "9.0"));
         scope.spawn(cluster_starter);
@@ -112,6 +112,6 @@ fn every_starter_and_the_readme_lose_little_in_any_fault_as_root() {
 #[ignore = "needs root and Docker: run scripts/test --faults"]
 fn plain_files_work_with_host_names_as_root() {
     let server = Servers::get_or_newer(Engine::Redis, "8.2");
-    let fleet = readme_files_at(TestHost::dns_name, &["sessions", "sentinels-main"], server);
+    let fleet = example_files_at(TestHost::dns_name, &["sessions", "sentinels-main"], server);
     Set::new(&fleet, &[6379], Failover::Sentinel("mymaster"), ("web", "session:")).survive_a_crash();
 }

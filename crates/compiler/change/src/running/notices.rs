@@ -53,7 +53,7 @@ fn explain_title(change: &mut Change, running: &ServerConfig) {
             change.severity = Severity::DataAtRisk;
             notes.push(format!(
                 "writes may be lost: this server stopped as the primary, and a replica that may lack its last writes \
-                 replaced it. Its data was set aside in {}/{dir}: see `cachewright explain rollout#data-that-was-set-aside`",
+                 replaced it. Its data was moved to {}/{dir}: see `cachewright explain reboots#the-data-of-a-replaced-primary`",
                 running.text(DIR).unwrap_or_default()
             ));
         } else if word == REFUSAL_NOTICE {

@@ -56,7 +56,7 @@ impl LevelCounts {
 pub enum LiveFormat {
     /// For people
     Human,
-    /// For programs: see docs/drift-reference.md and docs/analyze.md
+    /// For programs: see `cachewright explain json`
     Json,
     /// JUnit XML, with one test case for each node
     Junit,

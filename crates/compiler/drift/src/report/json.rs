@@ -1,4 +1,4 @@
-//! Drift as JSON, for programs. `docs/drift-reference.md` describes the document. Raise [`VERSION`] with every change that could
+//! Drift as JSON, for programs. `docs/json.md` describes the document. Raise [`VERSION`] with every change that could
 //! break a reader.
 
 use cachewright_change::Change;

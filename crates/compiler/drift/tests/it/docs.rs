@@ -1,14 +1,14 @@
-//! Checks the commands and permissions in docs/drift-reference.md.
+//! Checks the commands, permissions and names in the manual.
 
 use cachewright_change::{ChangeClass, Subject};
 use cachewright_live::{ErrorKind, Request};
 use cachewright_test_servers::port::Port;
 use cachewright_test_servers::servers::Servers;
 
-/// The lines of a block in docs/drift-reference.md.
+/// The lines of a marked block in docs/drift.md or docs/basics.md.
 fn documented_lines(name: &str) -> Vec<String> {
-    let path = cachewright_test_servers::files::repo_path("docs/drift-reference.md");
-    let page = std::fs::read_to_string(path).unwrap();
+    let page = [include_str!("../../../../../docs/drift.md"), include_str!("../../../../../docs/basics.md")]
+        .concat();
     let (_, rest) = page.split_once(&format!("<!-- {name} -->\n```text\n")).unwrap();
     let (lines, _) = rest.split_once("```\n").unwrap();
     lines.lines().map(str::to_owned).collect()
@@ -115,7 +115,7 @@ fn the_permissions_on_the_page_are_sufficient_and_necessary() {
 
 #[test]
 fn the_page_lists_every_class_and_kind() {
-    let path = cachewright_test_servers::files::repo_path("docs/drift-reference.md");
+    let path = cachewright_test_servers::files::repo_path("docs/json.md");
     let page = std::fs::read_to_string(path).unwrap();
     let classes = ChangeClass::ALL.iter().map(|class| class.name());
     let errors = [

@@ -2,11 +2,13 @@
 
 use cachewright_diagnostic::output::table::TextTable;
 
-const GUIDE: &str = include_str!("../../../../../docs/eviction.md");
+const GUIDE: &str = include_str!("../../../../../docs/language.md");
 
-/// Each policy with its meaning, from the rows of the guide that start with a policy.
+/// Each policy with its meaning, from the table in the guide.
 fn policies() -> impl Iterator<Item = (&'static str, &'static str)> {
-    GUIDE.lines().filter_map(|line| line.strip_circumfix("| `", " |")?.split_once("` | "))
+    let section = GUIDE.lines().skip_while(|line| *line != "### The policies").skip(1);
+    let rows = section.take_while(|line| !line.starts_with('#'));
+    rows.filter_map(|line| line.strip_circumfix("| `", " |")?.split_once("` | "))
 }
 
 /// The end of the page of `maxmemory-policy`, wrapped to `width` columns.

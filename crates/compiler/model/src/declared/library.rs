@@ -159,7 +159,7 @@ mod tests {
                 let is_known = |engine| acl::command(engine, command, sub).is_some();
                 assert!(is_known(Engine::Redis) || is_known(Engine::Valkey), "{name}: {command} {sub:?}");
             }
-            assert!(include_str!("../../../../../docs/libraries.md").contains(&library.tested), "{name}");
+            assert!(include_str!("../../../../../docs/connect.md").contains(&library.tested), "{name}");
         }
     }
 }

@@ -46,7 +46,7 @@ impl Backend for Hosts {
     fn next_step(&self, output: &RenderedDir<'_>, _deployments: &[&Deployment]) -> String {
         format!(
             "next: `{}` installs the files and starts the servers\n\
-             Servers start through their units, not on the rendered files: see `cachewright explain hosts`.\n",
+             Servers start through their units, not on the rendered files: see `cachewright explain files#install-our-units-with-another-tool`.\n",
             command_line("apply", output.spec, [])
         )
     }

@@ -1,4 +1,4 @@
-//! `--format json`: the document that `docs/analyze.md` describes.
+//! `--format json`: the document that `docs/json.md` describes.
 
 use cachewright_diagnostic::Diagnostic;
 use cachewright_servers::value::format_bytes;

@@ -11,7 +11,8 @@ rule!("backup-stopped", group: Health, level: Warning, category: "persistence");
 fn check(node: &MeasuredNode<'_>) -> Option<Diagnostic> {
     if node.backup_status.has_unfinished_restore {
         let title = "a restore has not finished: keys may be missing, and no backup is stored";
-        let help = "unless it is still running, finish it: see `cachewright explain restore#if-it-stops`";
+        let help =
+            "unless it is still running, finish it: see `cachewright explain backup#if-a-restore-stops`";
         return Some(node.diagnostic(RULE, title).help(help));
     }
     // The key stays after the backups were removed from the spec.

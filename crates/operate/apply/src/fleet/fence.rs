@@ -9,7 +9,7 @@
 //!   the lease within the shortest time that a failover takes. See [`Leased`].
 //! - **A deadline.** A host refuses to stop a unit after that time. See [`Fleet::stop_deadline`].
 //!
-//! docs/apply-reference.md lists the cases that none of them covers.
+//! ARCHITECTURE.md lists the cases that none of them covers.
 
 use std::time::{Duration, SystemTime};
 

@@ -122,7 +122,7 @@ enabled_predecessors() {
 add_guard() {
     mkdir -p "/etc/systemd/system/$1.d" && printf '%s\n' \
         "# Written by cachewright: $2 has the port now." \
-        '# The configuration of this unit has outdated roles. To use the unit again, see: cachewright explain leaving' \
+        '# The configuration of this unit has outdated roles. To use the unit again, see: cachewright explain files#go-back-to-the-packages-unit' \
         '[Unit]' "ConditionPathExists=!/etc/systemd/system/$2" >"/etc/systemd/system/$1.d/$guard"
 }
 

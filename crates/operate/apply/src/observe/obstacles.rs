@@ -30,7 +30,8 @@ pub(super) fn find_obstacles(fleet: &mut Fleet<'_>) -> Result<(), Error> {
             if !compatibility.depends_on_contents() {
                 continue;
             }
-            // A primary has the data and gets the writes. If it is selected too, it is read for itself.
+            // Scan the primary, because it has the newest data and gets the writes. A primary that is selected too has its
+            // own turn in this loop, so in that case scan the replica.
             let members = fleet.group(&group);
             let primary = members.and_then(|members| members.member(members.member(name)?.primary()?));
             // `source` is the server whose keys are scanned.

@@ -1,4 +1,4 @@
-//! The diff as JSON. `docs/diff.md` describes the document. Raise [`VERSION`] with every change that could break a reader.
+//! The diff as JSON. `docs/json.md` describes the document. Raise [`VERSION`] with every change that could break a reader.
 
 use cachewright_change::Change;
 use cachewright_change::report::json::DifferenceJson;

@@ -35,7 +35,7 @@ pub enum DiffFormat {
     Human,
     /// For a comment on a pull request
     Markdown,
-    /// For programs: see docs/diff.md
+    /// For programs: see `cachewright explain json`
     Json,
     /// JUnit XML, with one test case for each node
     Junit,

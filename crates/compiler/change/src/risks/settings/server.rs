@@ -198,7 +198,7 @@ pub(super) const RISKY: &[RiskyChange] = &[
         is_safe: never_safe,
         risks: &[Risk::DataLoss],
         warning: "the next start looks for the data in the new place, and the server starts empty if there is none; see \
-             `cachewright explain rollout#data-files`",
+             `cachewright explain reboots#data-files`",
     },
     RiskyChange {
         settings: &[CLUSTER_DATABASES, DATABASES],

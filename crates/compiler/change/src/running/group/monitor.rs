@@ -124,7 +124,7 @@ impl<'s> MonitorComparison<'s> {
         let is_own_login = self.sentinel_set.admin().and_then(User::plain_password) == Some(password);
         let action = if is_own_login {
             let advice = "give the sentinels a new password before you revoke the old one: see `cachewright explain \
-                          secrets#rotating-passwords`";
+                          secrets#rotate-a-password`";
             Action::Manual(advice.to_owned())
         } else {
             let command = sentinel_set_command(&self.monitor.master_name, AUTH_PASS);

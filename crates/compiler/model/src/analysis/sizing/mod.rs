@@ -1,7 +1,7 @@
 //! Estimates the memory that the declared keyspaces need, from the structures of each server version. It does not judge
 //! the result, or count what `maxmemory` leaves out: see [`footprint`] for that.
 //!
-//! docs/memory.md says what it counts, and how accurate it is.
+//! docs/keyspaces.md says what it leaves out, and docs/performance.md how accurate it is.
 //!
 //! A *keyspace* is a set of keys of one form that the spec declares. An *entry* is one of its keys, together with the
 //! *helper keys* that the generated caching client (the *rendered client*) stores for it. `assumptions` fills in what

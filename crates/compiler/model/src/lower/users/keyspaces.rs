@@ -3,7 +3,7 @@
 //!
 //! A *grant* is a user's read or write access to one keyspace. A *library* is a known application library, such as
 //! Sidekiq. A keyspace is *cached* if the generated client manages it. That client also uses helper keys, whose names
-//! have a `#`: docs/keyspaces.md lists them.
+//! have a `#`: templates/clients/README.md lists them.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

@@ -1,4 +1,4 @@
-//! The README's spec for pods, with a stock client that only knows the Service of the primary.
+//! The spec for pods in docs/platforms.md, with a stock client that only knows the Service of the primary.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,7 +11,7 @@ use serde_json::json;
 use super::cluster::{OWN_ADDRESS, bootstrap_script, image, in_cluster, server};
 use super::release::{Release, spread_spec};
 use crate::platforms::stock_writer::StockWriter;
-use crate::platforms::{PASSWORD, Topology, readme_spec};
+use crate::platforms::{PASSWORD, Topology, documented_spec};
 use crate::support::cuts::{Cut, Machine};
 
 const PODS: [&str; 3] = ["carts-0", "carts-1", "carts-2"];
@@ -60,7 +60,7 @@ fn assert_small_loss(writer: &mut StockWriter, name: &str, fault: impl FnOnce())
     let start = SystemTime::now() - Duration::from_secs(2);
     fault();
     let lost = writer.lost_writes();
-    println!("README carts: {name}: {} writes lost", lost.len());
+    println!("carts: {name}: {} writes lost", lost.len());
     let first = lost.first().copied().unwrap_or(start);
     assert!(
         lost.iter().all(|time| (start..first + Duration::from_secs(2)).contains(time)),
@@ -70,17 +70,18 @@ fn assert_small_loss(writer: &mut StockWriter, name: &str, fault: impl FnOnce())
 
 #[test]
 #[ignore = "needs root and Docker: run scripts/test --faults"]
-fn the_readme_loses_little_in_any_fault_as_root() {
+fn the_documented_spec_loses_little_in_any_fault_as_root() {
     in_cluster(5, || {
         assert_first_pods_are_spread();
 
         // The test cluster has its own image, Secret and volumes.
-        let readme = readme_spec("# pods.toml").replace("\"shop\"", "'test'").replace("CARTS_", "APP_");
-        let readme = readme.replace("9.0", &server(Engine::Valkey).minor());
-        let spec: Vec<&str> = readme.lines().filter(|line| !line.starts_with("container =")).collect();
+        let text =
+            documented_spec("docs/platforms.md").replace("\"shop\"", "'test'").replace("CARTS_", "APP_");
+        let text = text.replace("9.0", &server(Engine::Valkey).minor());
+        let spec: Vec<&str> = text.lines().filter(|line| !line.starts_with("container =")).collect();
         let spec = format!("{}\ncontainer.image = '{}'", spec.join("\n"), image(Engine::Valkey));
-        let release = Release::install("readme", &spec);
-        let server = json!({ "host": "carts-0.readme.svc", "password": PASSWORD, "socket_timeout": 5 });
+        let release = Release::install("manual", &spec);
+        let server = json!({ "host": "carts-0.manual.svc", "password": PASSWORD, "socket_timeout": 5 });
         let mut writer = StockWriter::start(&json!({ "server": server }));
 
         // The replicas do not wait for the old address of the pod.
