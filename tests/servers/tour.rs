@@ -143,13 +143,12 @@ fn follow(page: &str, server: &Server) {
     let work = dir.path().join("work");
     std::fs::create_dir(&work).unwrap();
     write(&dir.path().join(".gitconfig"), b"[user]\nname = a\nemail = a@example.org\n", 0o644);
-    let programs = [
-        BINARY.into(),
-        server.binary.clone(),
-        tool("openssl"),
-        tool("promtool"),
-        tool_path("python/bin/python3"),
-    ];
+    let mut programs =
+        vec![BINARY.into(), server.binary.clone(), tool("openssl"), tool_path("python/bin/python3")];
+    // A machine may lack this tool, so only the page that uses it may depend on it.
+    if page.contains("$ promtool") {
+        programs.push(tool("promtool"));
+    }
     let dirs =
         programs.iter().filter_map(|program| program.parent()).chain(["/usr/bin", "/bin"].map(Path::new));
     let mut shell = Command::new("sh");
@@ -185,8 +184,8 @@ macro_rules! pages {
             #[test]
             #[ignore = "needs servers: run scripts/test"]
             fn $name() {
-                let page = include_str!(concat!("../../docs/", stringify!($name), ".md"));
-                follow(page, Servers::get(Engine::$engine, $version));
+                let page = std::fs::read_to_string(repo_path(concat!("docs/", stringify!($name), ".md"))).unwrap();
+                follow(&page, Servers::get(Engine::$engine, $version));
             }
         )*
     };

@@ -7,7 +7,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
 use super::GeneratedFile;
 use crate::{CLI_NAME, repo_path};
@@ -18,10 +18,29 @@ pub(super) fn generate() -> Result<[GeneratedFile; 2]> {
 
 /// An option that this many commands have is described only once.
 const MIN_SHARING_COMMANDS: usize = 3;
-/// In `--help`, the description of an option or argument is indented at least this far.
+/// In a help text, a line that continues a description is indented at least this far.
 const DESCRIPTION_INDENT: &str = "        ";
 
-/// docs/commands.md: the `--help` of every command, without its examples.
+/// An option or an argument of a command.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Parameter {
+    /// As the help shows it, such as `-o, --out <PATH>`.
+    syntax: String,
+    description: String,
+}
+
+impl Parameter {
+    /// `None` for an argument.
+    fn long_name(&self) -> Option<&str> {
+        self.syntax.split([' ', '.', '[']).find(|word| word.starts_with("--"))
+    }
+
+    fn list_item(&self) -> String {
+        format!("- `{}`: {}\n", self.syntax, self.description)
+    }
+}
+
+/// docs/commands.md: the short help of every command, without its examples.
 fn command_reference() -> Result<GeneratedFile> {
     let dir = tempfile::tempdir()?;
     // The names of the commands come from their manual pages, `cachewright-NAME.1`.
@@ -30,54 +49,49 @@ fn command_reference() -> Result<GeneratedFile> {
     for page in fs::read_dir(&dir)? {
         let file_name = page?.file_name().to_string_lossy().into_owned();
         if let Some(name) = file_name.trim_end_matches(".1").strip_prefix("cachewright-") {
-            commands.insert(name.to_owned(), help_entries(&run_cli(dir.path(), &format!("{name} --help"))?));
+            let help = run_cli(dir.path(), &format!("{name} -h"))?;
+            let (summary, _) = help.split_once("\n\n").context("a help text starts with a summary")?;
+            commands.insert(name.to_owned(), (summary.to_owned(), parameters(&help)));
         }
     }
-    let mut shared = BTreeSet::new();
-    for entry in commands.values().flatten().filter(|entry| option_name(entry).is_some()) {
-        if commands.values().filter(|entries| entries.contains(entry)).count() >= MIN_SHARING_COMMANDS {
-            shared.insert(entry.as_str());
-        }
-    }
+    let all = || commands.values().flat_map(|(_, parameters)| parameters);
+    let is_shared = |option: &&Parameter| {
+        option.long_name().is_some() && all().filter(|other| other == option).count() >= MIN_SHARING_COMMANDS
+    };
 
     let mut page = String::new();
-    for (name, entries) in &commands {
-        let (common, own): (Vec<&str>, Vec<&str>) =
-            entries.iter().map(String::as_str).partition(|entry| shared.contains(entry));
-        let names: Vec<String> =
-            common.into_iter().filter_map(option_name).map(|name| format!("`{name}`")).collect();
-        writeln!(
-            page,
-            "## {name}\n\n```text\n{}```\n\nShared options: {}.\n",
-            own.concat(),
-            names.join(", ")
-        )?;
+    for (name, (summary, parameters)) in &commands {
+        let (shared, own): (Vec<&Parameter>, Vec<&Parameter>) = parameters.iter().partition(is_shared);
+        let items: String = own.into_iter().map(Parameter::list_item).collect();
+        let names: Vec<&str> = shared.into_iter().filter_map(Parameter::long_name).collect();
+        writeln!(page, "## {name}\n\n{summary}.\n\n{items}- Shared: `{}`\n", names.join("`, `"))?;
     }
-    writeln!(page, "## Shared options\n\n```text\n{}```", String::from_iter(shared))?;
+    page.push_str("## Shared options\n\n");
+    let shared: BTreeSet<&Parameter> = all().filter(is_shared).collect();
+    page.extend(shared.into_iter().map(Parameter::list_item));
     GeneratedFile::below_marker("docs/commands.md", &page)
 }
 
-/// Splits a help text into its lines of prose, and its options and arguments with their descriptions. Leaves out empty
-/// lines, headings such as `Options:`, and the examples.
-fn help_entries(help: &str) -> Vec<String> {
-    let mut entries: Vec<String> = Vec::new();
-    for line in help.lines().map(str::trim_end).take_while(|line| *line != "Examples:") {
-        let is_heading = line.ends_with(':') && !line.contains(' ');
-        if line.is_empty() || is_heading {
-            continue;
-        }
-        match entries.last_mut() {
-            Some(entry) if line.starts_with(DESCRIPTION_INDENT) => entry.extend([line, "\n"]),
-            _ => entries.push(format!("{line}\n")),
+/// The options and arguments in a help text, which are its indented lines before the examples.
+fn parameters(help: &str) -> Vec<Parameter> {
+    let mut parameters: Vec<Parameter> = Vec::new();
+    for line in help.lines().take_while(|line| *line != "Examples:").filter(|line| line.starts_with("  ")) {
+        let text = line.trim();
+        match parameters.last_mut() {
+            Some(last) if line.starts_with(DESCRIPTION_INDENT) => {
+                last.description = format!("{} {text}", last.description).trim_start().to_owned();
+            }
+            _ => {
+                // The description starts in this line or in the next.
+                let (syntax, description) = text.split_once("  ").unwrap_or((text, ""));
+                parameters.push(Parameter {
+                    syntax: syntax.to_owned(),
+                    description: description.trim().to_owned(),
+                });
+            }
         }
     }
-    entries
-}
-
-/// The long name of the option that an entry of [`help_entries`] describes. `None` for other entries.
-fn option_name(entry: &str) -> Option<&str> {
-    let first_line = entry.strip_prefix("  ")?.lines().next()?;
-    first_line.split([' ', '.', '[']).find(|word| word.starts_with("--"))
+    parameters
 }
 
 fn graph_picture() -> Result<GeneratedFile> {

@@ -58,52 +58,52 @@ fn heavy_a_key_that_is_deleted_after_its_migrate_has_timed_out_stays_deleted() {
 #[test]
 #[ignore = "needs servers, and is heavy: run scripts/test --gate"]
 fn gate_a_target_that_froze_with_an_unannounced_epoch_gets_no_slots_when_it_thaws() {
-    let starts = [
-        (Engine::Redis, "CLUSTER MIGRATION IMPORT", "target"),
-        (Engine::Valkey, "CLUSTER MIGRATESLOTS", "primary"),
-    ];
-    for (engine, operation, receiver) in starts {
-        let mut testbed = Testbed::new(slot_moves(newest(engine)));
-        let task = testbed.prepare(Job::SlotMove);
-        let site = &testbed.site;
-        let [source, target, successor] = [task.from.as_str(), task.to.as_str(), "h3-7001"];
-        let () = site.query(source, "SET f kept");
-        let point = Point {
-            step: "move".to_owned(),
-            operation: operation.to_owned(),
-            receiver: Some(receiver),
-            is_after: false,
-        };
-        let mut run = testbed.start(&task, testbed.down_after(), Some(point));
-        assert!(run.wait_until_held(), "{}", run.output());
+    // Both mostly wait.
+    std::thread::scope(|scope| {
+        scope.spawn(|| freeze_with_unannounced_epoch(Engine::Redis, "CLUSTER MIGRATION IMPORT", "target"));
+        scope.spawn(|| freeze_with_unannounced_epoch(Engine::Valkey, "CLUSTER MIGRATESLOTS", "primary"));
+    });
+}
 
-        // Imitate the end of the migration. The script keeps the target from sending anything until it is frozen.
-        let highest_epoch = epoch(site, target, "cluster_current_epoch") + 1;
-        let mut take_over = redis::pipe();
-        // Valkey would tell its replica about the slot at once.
-        if engine == Engine::Redis {
-            take_over.cmd("CLUSTER").arg("SETSLOT").arg(SLOT_OF_F).arg("NODE").arg(node_id(site, target));
-        }
-        take_over.cmd("CLUSTER").arg("BUMPEPOCH");
-        take_over
-            .cmd("EVAL")
-            .arg("redis.log(redis.LOG_WARNING, 'about to freeze') for i = 1, 2e8 do end")
-            .arg(0);
-        let mut connection = site.connect(target);
-        connection.send_packed_command(&take_over.get_packed_pipeline()).unwrap();
-        until("the script runs", || site.log("cache", target).contains("about to freeze"));
-        site.signal(target, "STOP");
-        run.release();
-        run.wait();
-        until("a replica has replaced the target", || testbed.is_primary(successor));
-        let epochs = [source, successor].map(|node| epoch(site, node, "cluster_my_epoch"));
+/// `operation` is the command that starts a migration, and `receiver` the role of the server that gets it.
+fn freeze_with_unannounced_epoch(engine: Engine, operation: &str, receiver: &'static str) {
+    let mut testbed = Testbed::new(slot_moves(newest(engine)));
+    let task = testbed.prepare(Job::SlotMove);
+    let site = &testbed.site;
+    let [source, target, successor] = [task.from.as_str(), task.to.as_str(), "h3-7001"];
+    let () = site.query(source, "SET f kept");
+    let point = Point {
+        step: "move".to_owned(),
+        operation: operation.to_owned(),
+        receiver: Some(receiver),
+        is_after: false,
+    };
+    let mut run = testbed.start(&task, testbed.down_after(), Some(point));
+    assert!(run.wait_until_held(), "{}", run.output());
 
-        site.signal(target, "CONT");
-        site.apply("");
-        assert_eq!(site.key_count(), 1, "{}", run.output());
-        // With equal epochs, the IDs of the nodes decide, so a loss would only show in some runs.
-        assert!(epochs.iter().all(|epoch| *epoch > highest_epoch), "{epochs:?}, {highest_epoch}");
+    // Imitate the end of the migration. The script keeps the target from sending anything until it is frozen.
+    let highest_epoch = epoch(site, target, "cluster_current_epoch") + 1;
+    let mut take_over = redis::pipe();
+    // Valkey would tell its replica about the slot at once.
+    if engine == Engine::Redis {
+        take_over.cmd("CLUSTER").arg("SETSLOT").arg(SLOT_OF_F).arg("NODE").arg(node_id(site, target));
     }
+    take_over.cmd("CLUSTER").arg("BUMPEPOCH");
+    take_over.cmd("EVAL").arg("redis.log(redis.LOG_WARNING, 'about to freeze') for i = 1, 2e8 do end").arg(0);
+    let mut connection = site.connect(target);
+    connection.send_packed_command(&take_over.get_packed_pipeline()).unwrap();
+    until("the script runs", || site.log("cache", target).contains("about to freeze"));
+    site.signal(target, "STOP");
+    run.release();
+    run.wait();
+    until("a replica has replaced the target", || testbed.is_primary(successor));
+    let epochs = [source, successor].map(|node| epoch(site, node, "cluster_my_epoch"));
+
+    site.signal(target, "CONT");
+    site.apply("");
+    assert_eq!(site.key_count(), 1, "{}", run.output());
+    // With equal epochs, the IDs of the nodes decide, so a loss would only show in some runs.
+    assert!(epochs.iter().all(|epoch| *epoch > highest_epoch), "{epochs:?}, {highest_epoch}");
 }
 
 /// A number from a node's reply to `CLUSTER INFO`.
