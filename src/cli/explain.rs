@@ -24,7 +24,7 @@ use super::output::Output;
     cachewright explain [OPTIONS] <SPEC> <DEPLOYMENT | @HOST> [KEY]")]
 pub(super) struct ExplainArgs {
     /// A rule, an error of a server or client library, a setting, a command (`config|get`), an ACL category (`@dangerous`),
-    /// or a page of the documentation (`rollout`, `rollout#data-files`). Default: a list of all pages
+    /// or a page of the documentation (`reboots`, `reboots#data-files`). Default: a list of all pages
     ///
     /// It can be a whole stack trace or log; `-` reads that from standard input. With a node, a deployment or a host, it shows the value of a setting or of a key such as `version`, and each step that leads to it.
     #[arg(value_name = "TOPIC", allow_hyphen_values = true)]

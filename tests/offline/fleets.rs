@@ -190,6 +190,13 @@ fn a_fix_for_one_deployment_leaves_its_profile_alone() {
 }
 
 #[test]
+fn an_empty_export_of_an_inventory_is_a_syntax_error_in_that_file() {
+    let dir = temp_dir_with(&[("hosts.json", ""), ("shop.toml", "extends = 'hosts.json'")]);
+    let output = run(&dir, "check shop.toml");
+    assert!(output.contains("error[syntax]") && output.contains("--> hosts.json"), "{output}");
+}
+
+#[test]
 fn an_inventory_is_read_and_no_output_has_its_other_variables() {
     let inventory = r#"{"_meta": {"hostvars": {"a": {"pin": "hunter2", "ansible_host": "10.0.0.1"}, "b": {"ansible_host": "no address", "pin": "hunter2"}}, "profile": "inventory_legacy"}, "all": {"children": ["ungrouped", "good", "bad"]}, "bad": {"hosts": ["b"], "vars": {"pin": ["hunter2"]}}, "good": {"hosts": ["a"]}}"#;
     let spec = |group| {

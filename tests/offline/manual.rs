@@ -39,6 +39,7 @@ fn the_readme_lists_every_page() {
 fn every_command_has_options_that_exist() {
     // A command is at the start of a line or a code span, after a variable or after a pipe.
     let command = Regex::new(r"(?m)(?:^ *|`|\| |=\S+ )cachewright ([a-z][^`#>|;\n]*)").unwrap();
+    let substitution = Regex::new(r#""\$\(.*\)""#).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let mut count = 0;
     for (name, text) in pages().iter().filter(|(name, _)| name != "commands.md") {
@@ -47,7 +48,8 @@ fn every_command_has_options_that_exist() {
         for (index, part) in parts {
             let is_prose = index % 2 == 0;
             for found in command.captures_iter(part).filter(|found| !is_prose || found[0].starts_with('`')) {
-                let words = found[1].split_whitespace().take_while(|word| *word != "--");
+                let line = substitution.replace_all(&found[1], "VALUE");
+                let words = line.split_whitespace().take_while(|word| *word != "--");
                 let run = capture(cachewright().args(words).arg("--help").current_dir(&dir));
                 assert_eq!(run.code, Some(0), "{name}: {}\n{}", &found[0], run.combined_output());
                 count += 1;

@@ -35,7 +35,8 @@ pub(super) fn expect_spec_file(path: &Path, real_path: &Path, text: &str) -> Res
                 Ok(table) if is_inventory(&table) => true,
                 Ok(table) => is_majority(table.entries.keys().map(|key| is_spec_key(key))),
                 // A broken layer may pass, because JSON syntax errors are reported without quoting the file.
-                Err(_) => text.trim_start().starts_with('{'),
+                // So may an empty one, which a failed export of an inventory leaves behind.
+                Err(_) => text.trim_start().starts_with('{') || text.trim().is_empty(),
             }
         }
         _ => return Err(FileError::UnexpectedContent("part of a spec (.toml or .json)")),
