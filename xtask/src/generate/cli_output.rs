@@ -79,7 +79,10 @@ fn parameters(help: &str) -> Vec<Parameter> {
         let text = line.trim();
         match parameters.last_mut() {
             Some(last) if line.starts_with(DESCRIPTION_INDENT) => {
-                last.description = format!("{} {text}", last.description).trim_start().to_owned();
+                if !last.description.is_empty() {
+                    last.description.push(' ');
+                }
+                last.description.push_str(text);
             }
             _ => {
                 // The description starts in this line or in the next.
