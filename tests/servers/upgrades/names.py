@@ -107,7 +107,8 @@ def flags(binary):
 
 
 def rules(binary):
-    for row in cachewright(binary, "explain").split("\n\n")[0].splitlines()[1:]:
+    tables = cachewright(binary, "explain").split("\n\n")
+    for row in next(table for table in tables if table.startswith("RULE ")).splitlines()[1:]:
         rule, group = row.split()[:2]
         yield from [("rule", rule), ("group", group)]
 
