@@ -28,7 +28,7 @@ record! {
         pub(crate) spec: String,
         /// The user's name.
         pub(crate) user: String,
-        /// One for each deployment in which it has keyspaces.
+        /// One for each deployment in which the user has keyspaces.
         pub(crate) connections: Vec<ConnectionData>,
     }
 }
@@ -38,7 +38,7 @@ record! {
     pub(crate) struct ConnectionData {
         /// The deployment's name.
         pub(crate) deployment: String,
-        /// The environment variable with its URL in `clients/python/urls.env`.
+        /// The variable in `clients/python/urls.env` that holds the connection's URL.
         pub(crate) variable: String,
         /// `standalone`, `replicated`, `sentinel` or `cluster`.
         pub(crate) topology: &'static str,
@@ -52,7 +52,7 @@ record! {
         pub(crate) pool_size: i64,
         /// The user's keyspaces.
         pub(crate) keyspaces: Vec<KeyspaceData>,
-        /// Their tags.
+        /// The tags of those keyspaces.
         pub(crate) tags: Vec<TagData>,
     }
 }
@@ -98,9 +98,9 @@ record! {
         pub(crate) writes: bool,
         /// Its `ttl` in seconds.
         pub(crate) ttl: Option<u64>,
-        /// The names of its tags, in the order of the versions in an entry.
+        /// The names of its tags. Each cached entry stores a version of each tag, in this order.
         pub(crate) tags: Vec<String>,
-        /// The names of the tags that come from its values.
+        /// The names of its `value-tags`.
         pub(crate) value_tags: Vec<String>,
         /// Its `encoding`.
         pub(crate) encoding: &'static str,
@@ -132,11 +132,11 @@ record! {
     pub(crate) struct TagData {
         /// Its name as an identifier.
         pub(crate) name: String,
-        /// The parts of the keys that hold its versions.
+        /// The parts of the name of the key that stores the tag's version.
         pub(crate) key: Vec<KeyPartData>,
         /// The longest `ttl` of its keyspaces, in seconds.
         pub(crate) ttl: Option<u64>,
-        /// The key to delete before each of its versions, if a keyspace takes it from its values.
+        /// Only for `value-tags`: a key that each invalidation of the tag must delete first.
         pub(crate) family: Option<String>,
         /// Whether the user may invalidate it.
         pub(crate) writes: bool,

@@ -92,7 +92,7 @@ record! {
     pub(crate) struct DeploymentData {
         /// Its name.
         pub(crate) name: String,
-        /// Its directory in the output: its name, and `sentinels-NAME` for sentinels.
+        /// The output directory: `NAME` for a deployment, `sentinels-NAME` for sentinels.
         pub(crate) output_dir: String,
         /// `redis`, `valkey`, `memcached` or `sentinel`.
         pub(crate) kind: &'static str,
@@ -106,7 +106,7 @@ record! {
         pub(crate) tls: bool,
         /// How many shards a cluster has; 0 for others.
         pub(crate) shards: usize,
-        /// A deployment has at most one entry. A set of sentinels has one for each deployment that it monitors.
+        /// For a deployment, the sentinels that monitor it, if any. For sentinels, one item for each monitored deployment.
         pub(crate) watches: Vec<WatchData>,
         /// The names of its ACL users.
         pub(crate) users: Vec<String>,
