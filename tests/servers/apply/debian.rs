@@ -218,7 +218,7 @@ fn a_sentinel_set_goes_back_to_its_packages_as_root() {
     let writer = writer(Route::sentinels(team.addresses(&[26379])));
     team.edit_spec(|text| {
         let sentinels = "[sentinels.main]\ndata-dir = '/var/lib/redis/sentinel-main-26379'";
-        format!("platform = 'files'\n{}", text.replace("[sentinels.main]", sentinels))
+        text.replace("platform = \"hosts\"", "platform = \"files\"").replace("[sentinels.main]", sentinels)
     });
 
     // A file without its secrets does not start, and our unit takes over again.
