@@ -224,7 +224,7 @@ fn a_roll_out_after_a_failover_loses_no_write() {
         );
         let mut project = Project::new(server, &keys);
         project.start();
-        // Redis 6.0 cannot hold writes during a switchover. Nobody writes yet.
+        // Redis 6.0 cannot hold writes during a switchover. No client writes yet.
         let failover = format!("cachewright failover cache --to 127.0.0.1-{} --yes", ports[1]);
         project.run(&format!("{failover} --accept data-loss,downtime"), 0);
         let mut writer = StockWriter::start(&json!({

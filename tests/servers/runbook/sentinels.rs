@@ -1,4 +1,4 @@
-//! Changes of sentinel sets as described in docs/reboots.md.
+//! Changes of sentinel sets as described in docs/files.md and docs/apply.md.
 //!
 //! `Testbed::roll_out` installs the files of a spec without restarting anything, and fills in the words in capitals,
 //! such as `ENGINE` and `PORT`. `Testbed::start` restarts a node that already runs.

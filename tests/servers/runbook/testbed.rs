@@ -1,4 +1,4 @@
-//! Three hosts on this machine: a spec is rolled out to them as described in docs/reboots.md, and start.sh starts its
+//! Three hosts on this machine: a spec is rolled out to them as described in docs/files.md, and start.sh starts its
 //! servers.
 
 use std::collections::BTreeMap;

@@ -282,8 +282,10 @@ fn move_batches(
             Ok(_) => migration.watch(fleet, slot_move, &batch, &before),
         };
         if let Err(error) = result {
+            // On a slow link, the short probe also fails for a healthy target, so it only counts after a lost connection.
+            let is_target_silent = matches!(error, StepError::Server(ClientError::ConnectionLost(_)))
+                && try_connect(fleet, group, to).is_none();
             // If one of these calls fails, the next plan reports the server, or has a step to cancel the migration.
-            let is_target_silent = try_connect(fleet, group, to).is_none();
             if is_target_silent {
                 let _ = skip_epoch(fleet, slot_move);
             }

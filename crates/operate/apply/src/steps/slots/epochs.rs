@@ -2,8 +2,9 @@
 //!
 //! To finish a migration, the target takes the slots with the next epoch, saves that to disk, and only then tells the other
 //! nodes. If it freezes or dies in between, the source goes on serving the slots, and the target's successor is elected in
-//! that same epoch. When the target is back, its claim beats the source. And if it sees another primary with its own
-//! epoch, it may take a higher one than all. Whoever loses a slot drops its keys.
+//! that same epoch. When the target is back, it takes the slots from the source, whose epoch is lower. If it also sees that
+//! its successor has the same epoch, it may resolve the tie by raising its own, and take its old shard back too. A node
+//! drops the keys of the slots that it loses.
 
 use cachewright_live::redis::RedisClient;
 use cachewright_plan::Group;

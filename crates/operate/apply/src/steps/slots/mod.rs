@@ -1,9 +1,9 @@
 //! Moves slots between the primaries of a cluster, in batches that fit into the target. Which slots move is decided in
 //! `cachewright-plan`.
 //!
-//! The servers do that themselves where they can (`atomic.rs`), and older ones need `by_keys.rs`. If a server stops answering,
-//! `epochs.rs` protects the first way, and `stalls.rs` the second.
-//! `sizes.rs` weighs the slots for the planner, and `take_back.rs` undoes a move that cannot be finished.
+//! Newer servers move slots themselves (`atomic.rs`), and `epochs.rs` handles a target that stops answering meanwhile. Older
+//! servers need `by_keys.rs`, and `stalls.rs` if one of them stops answering. `sizes.rs` weighs the slots for the planner, and
+//! `take_back.rs` undoes a move that cannot be finished.
 //!
 //! The *source* (`from`) gives slots to the *target* (`to`). A slot is *open* while it is `MIGRATING` or `IMPORTING`.
 //! Connections to both sides are [`Leased`]: a server closes them by itself unless they are renewed in time, so a
